@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -143,14 +142,10 @@ func (j *restoreJob) plan(ctx context.Context) (err error) {
 }
 
 func (j *restoreJob) review() error {
-	if err := j.s.tellRestore(j.planned); err != nil || len(j.planned.Refusals) == 0 {
+	if err := j.s.tellRestore(j.planned); err != nil {
 		return err
 	}
-	codes := make([]string, 0, len(j.planned.Refusals))
-	for _, o := range j.planned.Refusals {
-		codes = append(codes, o.Code)
-	}
-	return &statusError{exitRefused, "refused, and nothing was touched: " + strings.Join(slices.Compact(codes), ", ")}
+	return refusedStatus(j.planned.Refusals)
 }
 
 func (j *restoreJob) confirm(ctx context.Context) error { return j.s.confirmRestore(ctx, j.planned) }
@@ -217,15 +212,7 @@ func (s *session) tellRestore(plan web.RestorePlan) error {
 	for i, step := range plan.Steps {
 		say(out, "  %d. %s\n", i+1, step)
 	}
-	for _, note := range plan.Notes {
-		say(out, "\n%s\n", note)
-	}
-	for _, o := range plan.Refusals {
-		say(out, "\nrefused (%s): %s\n", o.Code, o.Text)
-		if o.Hint != "" {
-			say(out, "  -> %s\n", o.Hint)
-		}
-	}
+	tellObstacles(out, plan.Notes, plan.Refusals)
 	return nil
 }
 

@@ -18,7 +18,7 @@ type topic struct {
 var topics = []topic{
 	{"start", "Get started", []string{"demo", "init", "doctor", "plan", "install"}},
 	{"inventory", "Inventory and boot files", []string{"inventory", "assets"}},
-	{"clusters", "Clusters", []string{"cluster", "config", "upgrade", "reboot", "remove", "stop", "suspend", "resume"}},
+	{"clusters", "Clusters", []string{"cluster", "config", "upgrade", "reboot", "remove", "wipe", "stop", "suspend", "resume"}},
 	{"status", "Status", []string{"status", "describe", "watch", "events", "history", "dashboard"}},
 	{"machines", "Machines", []string{"bmc", "console", "hold", "release"}},
 	{"service", "The service", []string{"serve", "reload", "healthz", "state"}},

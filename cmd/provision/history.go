@@ -18,7 +18,8 @@ func historyCommand(a *app) *cobra.Command {
 		Short: "Show the latest runs and upgrades of each cluster",
 		Long: `history shows when installations, upgrades, reboots and removals started, who requested
 them, their outcome and their duration. COMMIT is the git commit of the inventory, with
--dirty for uncommitted changes. The state keeps the latest 50 per cluster.` + exitOfState,
+-dirty for uncommitted changes. A second table has the data disks that they have wiped.
+The state keeps the latest 50 per cluster.` + exitOfState,
 		Example: `  provision history --cluster k8s-prod
   provision history -o json`,
 		Args: cobra.NoArgs,
@@ -43,7 +44,26 @@ func (a *app) history(ctx context.Context) error {
 	if s.asJSON {
 		return a.printJSON(past)
 	}
-	return tableOf(a.out, []string{"STARTED", "CLUSTER", "WHAT", "OUTCOME", "NODES", "FAILED", "HELD", "TOOK", "BY", "COMMIT", "MESSAGE"}, past, historyRow)
+	err = tableOf(a.out, []string{"STARTED", "CLUSTER", "WHAT", "OUTCOME", "NODES", "FAILED", "HELD", "TOOK", "BY", "COMMIT", "MESSAGE"}, past, historyRow)
+	rows := wipedRows(past)
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	say(a.out, "\n")
+	return tableOf(a.out, []string{"WIPED", "CLUSTER", "NODE", "DISK", "METHOD", "VERIFIED", "BY"}, rows, func(row []string) []string { return row })
+}
+
+func wipedRows(past []store.Past) (rows [][]string) {
+	for _, p := range past {
+		if p.Wiped == nil {
+			continue
+		}
+		for _, w := range p.Wiped.Disks {
+			verified := map[bool]string{true: "yes", false: "no"}[w.Verified]
+			rows = append(rows, []string{w.Time.Local().Format(time.DateTime), p.Cluster, w.Node, w.Disk.Name(), w.Method, verified, orDash(p.By)})
+		}
+	}
+	return rows
 }
 
 func historyRow(p store.Past) []string {

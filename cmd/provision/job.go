@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"io"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// jobCommand adapts a rollout, a removal, a restore or a rotation to runJob. A value serves one command.
+// jobCommand adapts a rollout, a removal, a wipe, a restore or a rotation to runJob. A value serves one command.
 type jobCommand interface {
 	// subject names what a plan looks at.
 	subject() string
@@ -50,6 +52,31 @@ func (s *session) runJob(ctx context.Context, d client, job jobCommand) (err err
 		return err
 	}
 	return job.report()
+}
+
+// tellObstacles ends a plan.
+func tellObstacles(out io.Writer, notes []string, refusals []web.Obstacle) {
+	for _, note := range notes {
+		say(out, "\n%s\n", note)
+	}
+	for _, o := range refusals {
+		say(out, "\nrefused (%s): %s\n", o.Code, o.Text)
+		if o.Hint != "" {
+			say(out, "  -> %s\n", o.Hint)
+		}
+	}
+}
+
+// refusedStatus returns an error with the exit status of a plan that has refusals, or nil.
+func refusedStatus(refusals []web.Obstacle) error {
+	if len(refusals) == 0 {
+		return nil
+	}
+	codes := make([]string, 0, len(refusals))
+	for _, o := range refusals {
+		codes = append(codes, o.Code)
+	}
+	return &statusError{exitRefused, "refused, and nothing was touched: " + strings.Join(slices.Compact(codes), ", ")}
 }
 
 // outcomeStatus returns an error with the exit status of a job that has ended. again says how to continue after an interruption.

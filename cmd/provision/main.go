@@ -210,7 +210,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	p.StringVar(&a.flags.logLevel, "log-level", "warn", "lowest level to log to standard error: debug, info, warn or error")
 	p.BoolVar(&a.flags.noTUI, "no-tui", false, "print lines instead of the live board, even on a terminal")
 	a.runFlags(root)
-	root.AddCommand(demoCommand(a), initCommand(a), planCommand(a), installCommand(a), doctorCommand(a), statusCommand(a), describeCommand(a), inventoryCommand(a), assetsCommand(a), bmcCommand(a), consoleCommand(a), serveCommand(a), dashboardCommand(a), eventsCommand(a), historyCommand(a), watchCommand(a), stopCommand(a), suspendCommand(a), resumeCommand(a), reloadCommand(a), holdCommand(a), releaseCommand(a), stateCommand(a), clusterCommand(a), configCommand(a), upgradeCommand(a), rebootCommand(a), removeCommand(a), healthzCommand(a), versionCommand(a), manCommand(), guardCommand(a))
+	root.AddCommand(demoCommand(a), initCommand(a), planCommand(a), installCommand(a), doctorCommand(a), statusCommand(a), describeCommand(a), inventoryCommand(a), assetsCommand(a), bmcCommand(a), consoleCommand(a), serveCommand(a), dashboardCommand(a), eventsCommand(a), historyCommand(a), watchCommand(a), stopCommand(a), suspendCommand(a), resumeCommand(a), reloadCommand(a), holdCommand(a), releaseCommand(a), stateCommand(a), clusterCommand(a), configCommand(a), upgradeCommand(a), rebootCommand(a), removeCommand(a), wipeCommand(a), healthzCommand(a), versionCommand(a), manCommand(), guardCommand(a))
 	root.SetOut(a.out) // the completion command keeps the writer that it finds
 	root.SetErr(a.errOut)
 	root.InitDefaultCompletionCmd()

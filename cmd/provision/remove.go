@@ -59,6 +59,8 @@ safety; 130 interrupted (run it again to continue).`,
 	p.BoolVar(&f.AcceptDHCP, "accept-dhcp", false, "with --to-maintenance: reset a node that loses its static address, and then depends on DHCP")
 	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "remove one of two control planes, which leaves a single copy of the cluster's data (etcd)")
 	p.StringVar(&f.WipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
+	p.StringVar(&f.WipeDataDisks, "wipe-data-disks", "", wipeDataDisksUsage)
+	p.Lookup("wipe-data-disks").NoOptDefVal = "fast"
 	p.BoolVar(&f.EvictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which are not recreated")
 	p.BoolVar(&f.NoSnapshot, "no-snapshot", false, noSnapshotUsage)
 	p.BoolVar(&f.OutsideWindow, "outside-window", false, "start even if no maintenance window is open")

@@ -59,6 +59,7 @@ var rules = map[string]rule{
 	"upgrade":    {selects: selectionFlags, uses: boardFlags, formats: formatsWith("markdown"), argument: clusterOrNodes, daemons: true},
 	"reboot":     boardRule,
 	"remove":     {selects: oneNodeFlags, uses: daemonFlags, formats: sharedFormats, argument: aNode, daemons: true},
+	"wipe":       {selects: oneNodeFlags, uses: daemonFlags, formats: sharedFormats, argument: aNode, daemons: true},
 	"stop":       {selects: clusterFlag, uses: daemonFlags, argument: aCluster, daemons: true},
 	"suspend":    {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"resume":     {selects: []string{"cluster", "exclude"}, uses: boardFlags, formats: sharedFormats, argument: aCluster, daemons: true},

@@ -18,6 +18,8 @@ type Kind struct {
 	Version string
 	// Configures is true if it changes machine configs. Removes is true if its node does not come back.
 	Configures, Removes bool
+	// OneNode is true if an operator names its node, and only the same command continues it. It has a plan of its own.
+	OneNode bool
 	// Software names what it changes, and Heading does so in a list of differences.
 	Software, Heading string
 	// Noun names it in the history, and Title in a command's output. Verb and Done are its action on a node.
@@ -75,9 +77,12 @@ var Kinds = []Kind{{
 	Verb: "defragment", Done: "defragmented", Question: "DEFRAGMENTED, in this order", Finished: "etcd member defragmented",
 	Upgrading: "Defragmenting", Upgraded: "Defragmented",
 }, {
-	Stored: "removal", Name: "removal", Command: "remove", Removes: true, Software: "removal", Noun: "removal", Title: "removal from {cluster}",
+	Stored: "removal", Name: "removal", Command: "remove", Removes: true, OneNode: true, Software: "removal", Noun: "removal", Title: "removal from {cluster}",
 	Verb: "remove", Done: "removed", Cordon: "leaving the cluster", Finished: "has left the cluster",
 	Upgrading: "Removing", Upgraded: "Removed",
+}, {
+	Stored: "wipe", Name: "wipe", Command: "wipe", OneNode: true, Software: "wipe", Noun: "wipe", Title: "wipe of data disks in {cluster}",
+	Verb: "wipe", Done: "wiped", Finished: "data disks wiped", Upgrading: "Wiping", Upgraded: "Wiped",
 }}
 
 // Find returns the kind with a stored value or a name. A newer program may have stored one that this one does not know.

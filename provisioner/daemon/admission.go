@@ -3,8 +3,10 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -45,6 +47,22 @@ func (d *Daemon) submit(ctx context.Context, digest string, build func(running c
 
 func errPlanChanged() error {
 	return &web.Error{Code: web.CodePlanChanged, Message: "the plan has changed since it was confirmed; nothing was touched", Hint: "review the plan again"}
+}
+
+func errNoDigest() error {
+	return web.Invalid(errors.New("the request has no digest"), "request a plan first, and send its digest")
+}
+
+// errRefusedSince returns the answer to a confirmed request whose plan has refusals now, or nil.
+func errRefusedSince(refusals []web.Obstacle) error {
+	if len(refusals) == 0 {
+		return nil
+	}
+	return &web.Error{Code: web.CodePlanChanged, Message: "refused, and nothing was touched: " + refusals[0].Text, Hint: refusals[0].Hint}
+}
+
+func busyObstacle(busy *web.Error) web.Obstacle {
+	return web.Obstacle{Code: string(upgrade.CodeBusy), Text: busy.Message, Hint: busy.Hint}
 }
 
 // preview plans an operation for an operator. busy is the answer that submit would give because of another job, or nil.

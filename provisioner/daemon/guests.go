@@ -76,6 +76,16 @@ func (g guests) StartRemoval(context.Context, web.RemovalRequest) (web.RemovalIn
 	return web.RemovalInfo{}, g.busy()
 }
 
+// PlanWipe implements web.Wiper.
+func (g guests) PlanWipe(context.Context, web.WipeRequest) (web.WipePlan, error) {
+	return web.WipePlan{}, g.busy()
+}
+
+// StartWipe implements web.Wiper.
+func (g guests) StartWipe(context.Context, web.WipeRequest) (web.WipeInfo, error) {
+	return web.WipeInfo{}, g.busy()
+}
+
 // PlanRestore implements web.Restorer.
 func (g guests) PlanRestore(context.Context, web.RestoreRequest) (web.RestorePlan, error) {
 	return web.RestorePlan{}, g.busy()

@@ -39,7 +39,7 @@ func (d *Daemon) Collector() prometheus.Collector {
 		install:   desc("inventory_install_nodes", "Nodes of the inventory in use that are marked install: true.", "cluster"),
 		nodes:     desc("inventory_nodes", "Nodes of the inventory in use.", "cluster"),
 		runs:      desc("runs_active", "Installations in progress on this controller."),
-		jobs:      desc("jobs_active", "Jobs in progress on this controller, by kind: install, talos, kubernetes, config, reboot, defrag, removal or restore.", "cluster", "kind"),
+		jobs:      desc("jobs_active", "Jobs in progress on this controller, by kind: install, talos, kubernetes, config, reboot, defrag, removal, wipe or restore.", "cluster", "kind"),
 		states:    desc("nodes", "Nodes by last known state.", "cluster", "state"),
 		ages:      desc("node_longest_in_state_seconds", "Longest time that a node of an active run has been in its current state, by state. Excludes nodes that have reached their goal, failed or are held.", "cluster", "state"),
 		unknown:   desc("unknown_machines", "Machines that requested a boot script and matched no inventory node, or several; at most 1,000 are kept."),

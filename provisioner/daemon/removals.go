@@ -80,6 +80,9 @@ func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (answer 
 
 // StartRemoval starts the removal of a node.
 func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.RemovalInfo, error) {
+	if r.WipeDataDisks != "" && r.Digest == "" {
+		return web.RemovalInfo{}, errNoDigest()
+	}
 	j, err := d.submit(ctx, r.Digest, func(running context.Context, _ *leading) (*job, error) {
 		op, err := d.newRemoval(running, r, web.Caller(ctx))
 		return &job{op: op}, err

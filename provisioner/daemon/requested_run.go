@@ -251,7 +251,7 @@ func kindOf(r web.UpgradeRequest) rollout.Kind {
 
 // continueHint says how to continue an unfinished rollout.
 func continueHint(kind rollout.Kind, cluster string) string {
-	if kind.Removes { // a removal is only continued by a person who names the node
+	if kind.OneNode {
 		return "continue it by running the same `provision " + kind.Command + "` command again"
 	}
 	return "continue it with `" + rollout.ResumeCommand(cluster) + "`"

@@ -12,7 +12,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -56,14 +55,11 @@ func (o *restoreOp) Plan(ctx context.Context) (p planned, err error) {
 	if o.plan, err = o.restore.Plan(ctx); err != nil {
 		return p, err
 	}
-	p = planned{digest: o.plan.Digest, preempts: true, past: store.Past{
+	p = planned{digest: o.plan.Digest, changed: errRefusedSince(o.plan.Refusals), preempts: true, past: store.Past{
 		ID: o.restore.RunID(), Cluster: o.plan.Cluster, Kind: restore.Kind, Target: o.plan.Snapshot.Location, Nodes: len(o.plan.ControlPlanes), By: o.by,
 	}}
 	for _, controlPlane := range o.plan.ControlPlanes {
 		p.nodes = append(p.nodes, controlPlane.Node)
-	}
-	if refusals := o.plan.Refusals; len(refusals) > 0 {
-		p.changed = &web.Error{Code: web.CodePlanChanged, Message: "refused, and nothing was touched: " + refusals[0].Text, Hint: refusals[0].Hint}
 	}
 	return p, nil
 }
@@ -116,7 +112,7 @@ func (d *Daemon) PlanRestore(ctx context.Context, r web.RestoreRequest) (web.Res
 	busy, err := d.preview(ctx, r.Cluster, op)
 	plan := op.plan
 	if busy != nil {
-		plan.Refusals = slices.Insert(plan.Refusals, 0, web.Obstacle{Code: string(upgrade.CodeBusy), Text: busy.Message, Hint: busy.Hint})
+		plan.Refusals = slices.Insert(plan.Refusals, 0, busyObstacle(busy))
 		plan.Steps, plan.Digest = []string{}, ""
 	}
 	return plan, err
@@ -125,7 +121,7 @@ func (d *Daemon) PlanRestore(ctx context.Context, r web.RestoreRequest) (web.Res
 // StartRestore implements web.Restorer.
 func (d *Daemon) StartRestore(ctx context.Context, r web.RestoreRequest) (web.RestoreInfo, error) {
 	if r.Digest == "" {
-		return web.RestoreInfo{}, web.Invalid(errors.New("the request has no digest"), "request a plan first, and send its digest")
+		return web.RestoreInfo{}, errNoDigest()
 	}
 	j, err := d.submit(ctx, r.Digest, func(running context.Context, _ *leading) (*job, error) {
 		op, err := d.newRestore(running, r, web.Caller(ctx))

@@ -37,6 +37,11 @@ func (h *Host) Removal(ctx context.Context, r web.RemovalRequest, by string, g s
 	return removal, nil
 }
 
+// Wipe makes the wipe of a node's data disks.
+func (h *Host) Wipe(ctx context.Context, r web.WipeRequest, g source.Generation, publish func(store.Event)) (*cluster.Wipe, error) {
+	return cluster.NewWipe(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r)
+}
+
 // Restore makes the restore of a cluster's etcd.
 func (h *Host) Restore(ctx context.Context, r web.RestoreRequest, by string, g source.Generation, publish func(store.Event)) (*cluster.Restore, error) {
 	return cluster.NewRestore(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: r.Cluster}, g, nil, publish), r, by)

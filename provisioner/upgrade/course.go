@@ -76,6 +76,8 @@ func (n *node) action() string {
 		return "applying " + n.record.part()
 	case n.r.o.Software == SoftwareDefrag:
 		return "defragmenting its etcd member"
+	case n.r.o.Software == SoftwareWipe:
+		return "identifying its disks again"
 	}
 	return "installing " + n.record.part()
 }

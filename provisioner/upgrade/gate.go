@@ -126,7 +126,7 @@ func (r *Runner) unhealthy(ctx context.Context, node string) ([]Finding, error) 
 // or not Ready.
 func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 	switch {
-	case r.o.Software.kind().Removes: // it has checks of its own, and its node may be dead
+	case r.o.Software.kind().OneNode: // it has checks of its own, and its node may be dead or out of service
 		return nil
 	case r.o.NoHealth:
 		return r.skipHealth("skipping Talos' health check because of --no-health")

@@ -70,6 +70,8 @@ const (
 	SoftwareRemoval Software = "removal"
 	// SoftwareConfig changes machine configs. Each node has its own target.
 	SoftwareConfig Software = "config"
+	// SoftwareWipe wipes data disks of one node.
+	SoftwareWipe Software = "wipe"
 	// SoftwareDefrag defragments the members of etcd.
 	SoftwareDefrag Software = "defrag"
 )

@@ -39,6 +39,7 @@ const (
 	VerdictUndone         Verdict = "config undone"         // the node was not healthy with a machine config in try mode, or rejected it; it runs its previous config
 	VerdictStranded       Verdict = "config not undone"     // the node did not come back after the try mode timeout
 	VerdictConfig         Verdict = "config not applied"    // a machine config could not be confirmed or staged, or does not run after the reboot
+	VerdictWipe           Verdict = "wipe failed"           // `provision wipe` could not wipe a disk, or Talos still finds something on it
 	VerdictDefrag         Verdict = "defrag failed"         // an etcd member could not be defragmented, or NOSPACE could not be disarmed
 	VerdictUnfit          Verdict = "cluster unfit"         // etcd or Kubernetes did not become healthy within the timeout, before or after the node's change
 )
@@ -78,6 +79,7 @@ var remedies = map[Verdict]remedy{
 	VerdictUndone:         {"the node runs its previous config, and no further node gets the config: fix the patch; " + resumeHint + " tries the same config again", ""},
 	VerdictStranded:       {"check the machine's console; a power cycle boots the config that it has stored; " + resumeHint + " checks again", ""},
 	VerdictConfig:         {"check `provision config diff` and `talosctl logs machined` of the node; " + resumeHint + " retries", ""},
+	VerdictWipe:           {"when that is fixed, run `provision wipe` again", ""},
 	VerdictDefrag:         {"check `talosctl etcd status` and `talosctl logs etcd` of the node, and run `provision cluster defrag NAME` again", ""},
 	VerdictUnfit:          {"make the cluster healthy first; " + resumeHint + " checks again", ""},
 }

@@ -29,7 +29,7 @@ type route struct {
 
 // routes returns the whole API, by subject.
 func routes() []route {
-	return slices.Concat(daemonRoutes(), nodeRoutes(), jobRoutes(), runRoutes(), upgradeRoutes(), suspensionRoutes(), backupRoutes())
+	return slices.Concat(daemonRoutes(), nodeRoutes(), jobRoutes(), runRoutes(), upgradeRoutes(), wipeRoutes(), suspensionRoutes(), backupRoutes())
 }
 
 func daemonRoutes() []route {
@@ -110,7 +110,7 @@ func jobRoutes() []route {
 	return []route{{
 		method: "GET", path: Prefix + "/jobs", role: roleRead, handler: returns((*Server).jobs),
 		id: "jobs", query: []parameter{queryParameter("cluster", "string", "Only those of this cluster.")},
-		summary: "The last 50 jobs of each cluster: installations, rollouts, removals and restores.", result: "The jobs, newest first.",
+		summary: "The last 50 jobs of each cluster: installations, rollouts, removals, wipes and restores.", result: "The jobs, newest first.",
 	}, {
 		method: "POST", path: Prefix + "/jobs/{id}/stop", role: roleAdmin, handler: does((*Server).stopJob),
 		id: "stopJob", summary: "Stop an active job at a point where it can be continued, and suspend its cluster.", result: "The job has ended.",

@@ -242,6 +242,8 @@ type RemovalRequest struct {
 	DrainTimeout   string `json:"drainTimeout,omitempty"`
 	// WipeVolumes lists the user's volumes that may be lost, with commas between their names.
 	WipeVolumes string `json:"wipeVolumes,omitempty"`
+	// WipeDataDisks also wipes all data disks, with the method fast or zeroes. A start then requires Digest.
+	WipeDataDisks string `json:"wipeDataDisks,omitempty"`
 	// NoSnapshot removes a control plane without an etcd snapshot.
 	NoSnapshot bool `json:"noSnapshot,omitempty"`
 	// OutsideWindow allows the removal of a living node outside of the maintenance windows.

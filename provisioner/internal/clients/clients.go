@@ -35,6 +35,8 @@ type Set struct {
 	Dial func(context.Context, inventory.Node) (power.Client, error)
 	// Talos returns the client for a node. It asks confirm before each change (I5).
 	Talos func(n inventory.Node, confirm func(identity.Facts) error) Talos
+	// Disks is for nodes in maintenance mode. It may be nil.
+	Disks preflight.DiskProber
 	// Observer returns a new observer that has only Probe, Admin and Config.
 	Observer func() *observation.Observer
 	// Kubernetes is nil if the API is to be reached with a kubeconfig.

@@ -55,7 +55,9 @@ func checkDisks(r request) (refusals []Refusal) {
 	switch {
 	case r.consent.Data.Method == "" || r.action&wipesData == 0:
 		return nil
-	case r.Usage == nil:
+	case r.Running.Container:
+		return []Refusal{{CodeNoDataDisk, "it runs in a container, which sees the disks of its host", "wipe them on the host"}}
+	case r.Usage == nil, r.Volumes == nil:
 		return []Refusal{{CodeDisksUnread, "its data disks cannot be read" + when(r.UsageErr != nil, ": %v", r.UsageErr), "retry when its Talos API responds; the talosconfig needs the role os:admin"}}
 	}
 	for _, planned := range r.consent.Data.Disks {

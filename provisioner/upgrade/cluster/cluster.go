@@ -103,6 +103,12 @@ type Upgrade struct {
 	endpoints     sync.Map
 	movesEndpoint atomic.Bool
 
+	// partOf is the ID of the wipe that this reboot belongs to, and orderReboot replaces its call of Talos.
+	partOf      string
+	orderReboot func() error
+	// skipsChecks leaves out the user's checks, but not the hooks.
+	skipsChecks bool
+
 	// proposal replaces the inventory's targets if an untrusted commit is planned.
 	proposal *proposal
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -33,6 +34,20 @@ func removalCommand(r web.RemovalRequest) string {
 	return commandLine("remove "+r.Node, r.Cluster, map[string]string{"drain-timeout": r.DrainTimeout, "wipe-volumes": r.WipeVolumes}, map[string]bool{
 		"dead": r.Dead, "to-maintenance": r.ToMaintenance, "accept-dhcp": r.AcceptDHCP, "accept-data-loss": r.AcceptDataLoss,
 		"evict-bare-pods": r.EvictBarePods, "outside-window": r.OutsideWindow, "no-snapshot": r.NoSnapshot,
+		"wipe-data-disks=" + r.WipeDataDisks: r.WipeDataDisks != "",
+	})
+}
+
+// wipeCommand is rolloutCommand for a wipe.
+func wipeCommand(r web.WipeRequest) string {
+	if r.Method == string(talos.WipeFast) {
+		r.Method = ""
+	}
+	return commandLine("wipe "+r.Node, r.Cluster, map[string]string{
+		"disk": strings.Join(r.Disks, ","), "method": r.Method, "wipe-volumes": r.WipeVolumes, "drain-timeout": r.DrainTimeout,
+	}, map[string]bool{
+		"reboot": r.Reboot, "skip-checks": r.SkipChecks, "outside-window": r.OutsideWindow, "no-drain": r.NoDrain, "no-health": r.NoHealth,
+		"no-snapshot": r.NoSnapshot, "single-node": r.SingleNode, "evict-bare-pods": r.EvictBarePods,
 	})
 }
 

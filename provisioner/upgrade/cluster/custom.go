@@ -23,6 +23,9 @@ func (u *Upgrade) custom(limits upgrade.Timeouts) (upgrade.Custom, error) {
 		Checks: slices.Concat(u.Config.Checks, own.Checks), Hooks: slices.Concat(u.Config.Hooks, own.Hooks),
 		LookTimeout: checkCalls * limits.Call, Patience: limits.Gate, Poll: limits.Poll,
 	}
+	if u.skipsChecks {
+		set.Checks = nil
+	}
 	if err := set.Checks.Consistent(); err != nil {
 		return nil, fmt.Errorf("upgrade.checks of %s and of the inventory together %w", u.settingsFile(), err)
 	}

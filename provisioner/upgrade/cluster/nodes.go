@@ -92,6 +92,9 @@ func (t talosNodes) Upgrade(ctx context.Context, host string, request talos.Upgr
 }
 
 func (t talosNodes) Reboot(ctx context.Context, host string, mode talos.RebootMode) error {
+	if t.u.orderReboot != nil {
+		return t.u.orderReboot()
+	}
 	admin, err := t.admin(host)
 	if err != nil {
 		return err

@@ -29,7 +29,7 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 	o := upgrade.Options{
 		Cluster: u.Request.Cluster, Software: u.software, Windows: u.windows(u.Tree), Policy: u.policy, Granted: u.granted, OutsideWindow: u.Request.OutsideWindow, Timeouts: timeouts,
 		Members: u.listMembers, Talos: talosNodes{u}, BMC: nodeBMCs{u}, Store: runStore{u}, Custom: custom,
-		Holder: u.Holder, RunID: lifecycle.NewRunID(time.Now()), Publish: u.Publish, Line: u.logLine, Log: u.Log,
+		Holder: u.Holder, RunID: cmp.Or(u.partOf, lifecycle.NewRunID(time.Now())), Publish: u.Publish, Line: u.logLine, Log: u.Log,
 	}
 	if u.Request.EvictBarePods {
 		o.Accepted = append(o.Accepted, approval.EvictBarePods)
@@ -38,7 +38,7 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 		o.Accepted = append(o.Accepted, approval.NoSnapshot)
 	}
 	// The daemon gets the digest with a person's confirmation. Its own rollouts are approved by the inventory, anew with each plan.
-	o.Unattended, o.Automatic = u.live.Follows() && u.Request.Digest == "" && !u.automatic, u.automatic
+	o.Unattended, o.Automatic = u.live.Follows() && u.Request.Digest == "" && u.partOf == "" && !u.automatic, u.automatic
 	repository, err := u.repository(u.live)
 	if err != nil {
 		return o, web.Invalid(err, "")

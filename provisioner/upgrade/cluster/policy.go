@@ -7,7 +7,6 @@ import (
 	"github.com/talos-provision/provision/internal/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
-	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/components"
@@ -52,7 +51,7 @@ func (u *Upgrade) policy() upgrade.Policy {
 			policy.Granted = append(policy.Granted, p.risk)
 		}
 	}
-	if !u.kind().Removes && !u.Request.Defrag { // a removal names its node, and etcd needs room on all members
+	if !u.kind().OneNode && u.partOf == "" && !u.Request.Defrag { // an operator has named the node, and etcd needs room on all members
 		before := u.excludedBy(u.Tree) // which --exclude may have replaced
 		policy.Exclude = slices.DeleteFunc(u.excludedBy(tree), func(name string) bool { return slices.Contains(before, name) })
 	}
@@ -88,6 +87,3 @@ func (u *Upgrade) windows(tree *inventory.Tree) maintenance.Windows {
 	}
 	return u.Config.Windows
 }
-
-// Follow makes the removal ask newest for what is allowed, instead of the folder that it was made from.
-func (r *Removal) Follow(newest func() source.Generation) { r.live.Follow(newest) }

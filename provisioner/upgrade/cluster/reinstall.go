@@ -102,7 +102,7 @@ func (d drainable) Survey(ctx context.Context, machines ...*observation.Machine)
 		} else if s.object != nil || s.kubernetesErr == nil {
 			continue
 		}
-		found := (&Removal{live: d.u.live, u: d.u, node: s.Node}).clusterFindings(*s)
+		found := (&Removal{nodeJob: nodeJob{live: d.u.live, u: d.u, node: s.Node}}).clusterFindings(*s)
 		standings[i].Findings = slices.DeleteFunc(found, func(f upgrade.Finding) bool {
 			return !slices.Contains([]upgrade.Code{CodeUnfinished, upgrade.CodeKubernetesAPI, upgrade.CodeBudget}, f.Code)
 		})

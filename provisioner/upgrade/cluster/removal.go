@@ -13,7 +13,6 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
-	"github.com/talos-provision/provision/provisioner/internal/live"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -27,14 +26,10 @@ import (
 // and of the cluster shows which steps are left, so the removal may be killed and started again.
 type Removal struct {
 	web.RemovalRequest
-	by, id string
-	live   *live.Cluster
-	// u supplies the guards of the rollout loop.
-	u        *Upgrade
-	node     inventory.Node
-	unlisted string          // the state's machine, if the node has no file
-	options  upgrade.Options // without Kubernetes until reach has run
-	failure  error           // of the step that has failed
+	nodeJob
+	by       string
+	unlisted string // the state's machine, if the node has no file
+	failure  error  // of the step that has failed
 }
 
 // RemovalPlan contains the steps of a removal, and the reasons against it. Its JSON is stable.
@@ -79,7 +74,10 @@ func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by s
 	o.Request = web.UpgradeRequest{Cluster: request.Cluster, EvictBarePods: request.EvictBarePods, DrainTimeout: request.DrainTimeout, OutsideWindow: request.OutsideWindow}
 	o.Request.NoSnapshot = request.NoSnapshot
 	u := newUpgrade(ctx, o)
-	r := &Removal{RemovalRequest: request, by: by, id: lifecycle.NewRunID(time.Now()), live: u.live, u: u}
+	r := &Removal{RemovalRequest: request, by: by, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.live, u: u, state: upgrade.Drained}}
+	if err := checkDataDisks(request); err != nil {
+		return nil, err
+	}
 	switch {
 	case request.ToMaintenance && request.Dead:
 		return nil, web.Invalid(errors.New("--to-maintenance needs a reachable node, and --dead an unreachable one"), "use only one of them")
@@ -96,14 +94,11 @@ func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by s
 	if err != nil {
 		return nil, web.Invalid(err, "")
 	}
-	r.u.software = upgrade.SoftwareRemoval
+	r.u.software, r.again = upgrade.SoftwareRemoval, r.command()
 	r.u.applyPolicy()
 	r.options, err = r.u.guards()
 	return r, err
 }
-
-// RunID identifies the removal in events.
-func (r *Removal) RunID() string { return r.id }
 
 // Plan looks at the node and its cluster, and changes nothing.
 func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
@@ -120,6 +115,9 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 	for _, loss := range preflight.Losses(s.Machine, r.action()) {
 		plan.Destroys = append(plan.Destroys, loss.String())
 	}
+	for _, disk := range s.disks.all.Disks {
+		plan.Destroys = append(plan.Destroys, "all of "+disk.String())
+	}
 	for _, step := range r.steps(s) {
 		plan.Steps = append(plan.Steps, step.what)
 	}
@@ -131,38 +129,9 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 	return plan, err
 }
 
-// reach connects to the Kubernetes API once, and asks the BMCs for their machines.
-func (r *Removal) reach(ctx context.Context) error {
-	if r.options.Kubernetes != nil {
-		return nil
-	}
-	if err := r.u.identify(ctx); err != nil {
-		return err
-	}
-	return r.u.reachKubernetes(ctx, &r.options)
-}
-
 // Run removes the node. It makes a new plan while it holds the locks of the cluster.
 func (r *Removal) Run(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(r.u.ctx, cancel)()
-	if err := r.reach(ctx); err != nil { // one of the locks is in the Kubernetes API
-		return err
-	}
-	// A check may fail because of a hook that a killed removal has left in force. The loop repeats a step that fails.
-	if err := r.u.EndRemovalHooks(ctx); err != nil && !errors.Is(err, upgrade.ErrHook) {
-		return err
-	}
-	options, err := r.rollout(ctx)
-	if err != nil {
-		return err
-	}
-	runner, err := upgrade.New(options)
-	if err != nil {
-		return err
-	}
-	return r.ended(runner.Run(ctx))
+	return r.ended(r.roll(ctx, &removalChange{r: r}, r.member))
 }
 
 // Remains says which line of the inventory must change, because it would install the node again. It is empty if there is
@@ -193,7 +162,8 @@ type situation struct {
 	vips   []talos.VIP
 	vipErr error
 
-	next unconfigured
+	next  unconfigured
+	disks dataDisks
 
 	// work is nil until the loop carries out the steps.
 	work *upgrade.Work
@@ -228,35 +198,32 @@ func (r *Removal) look(ctx context.Context) (s situation, err error) {
 		s.unfinished = ""
 	}
 	r.lookAtVIPs(ctx, &s)
-	s.next = r.lookAtNextBoot(ctx, s)
+	s.next, s.disks = r.lookAtNextBoot(ctx, s), r.lookAtDataDisks(ctx, s.Machine)
 	return s, ctx.Err()
 }
 
-// consent returns what the person has allowed for the machine of a plan.
-func (r *Removal) consent(planned situation) preflight.Consent {
+// consent returns what the person has allowed for the machine of a plan. disks are those of its data disks that a step wipes.
+func (r *Removal) consent(planned situation, disks preflight.DataWipe) preflight.Consent {
 	return preflight.Consent{
 		Installation: planned.Running.SystemVolume, Volumes: preflight.ParseVolumes(r.WipeVolumes), DataLoss: r.AcceptDataLoss, Dead: r.Dead, Begun: planned.begun,
+		Data: disks,
 	}
 }
 
-// permit runs the preflight again, right before a step (I15). identify may be nil if the step does not use the BMC.
-func (r *Removal) permit(ctx context.Context, planned situation, identify observation.Identify) (preflight.Permit, error) {
-	m, err := r.live.Observe(ctx, observation.Target{Node: r.node, BMC: identify, NoBMC: true, Hosts: []string{planned.Host}, Loss: true})
+// permit is permitStep for a step that destroys no more than the approved plan names.
+func (r *Removal) permit(ctx context.Context, planned situation, identify observation.Identify, disks preflight.DataWipe) (preflight.Permit, error) {
+	permit, err := r.permitStep(ctx, planned.Host, identify, r.action(), r.consent(planned, disks))
 	if err != nil {
-		return preflight.Permit{}, err
+		return permit, err
 	}
-	permit, refusals := preflight.Check(m, r.action(), r.consent(planned))
-	if refusals != nil {
-		return permit, refusals[0]
-	}
-	if err := planned.work.MayDestroy(r.lossesOf(m)); err != nil {
+	if err := planned.work.MayDestroy(r.lossesOf(permit.Machine(), disks)); err != nil {
 		return preflight.Permit{}, fmt.Errorf("%w; run this again, and review the new plan", err)
 	}
 	return permit, nil
 }
 
-func (r *Removal) lossesOf(m *observation.Machine) []approval.Loss {
-	return preflight.ForApproval(preflight.Losses(m, r.action()))
+func (r *Removal) lossesOf(m *observation.Machine, disks preflight.DataWipe) []approval.Loss {
+	return append(preflight.ForApproval(preflight.Losses(m, r.action())), disks.Losses()...)
 }
 
 // lookAtCluster adds to each situation what the state and Kubernetes say.

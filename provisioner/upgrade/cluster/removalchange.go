@@ -54,7 +54,7 @@ func (c *removalChange) Plan(ctx context.Context, _ upgrade.Survey) (upgrade.Pla
 	if s.Etcd.Member == observation.Yes {
 		record.Role = upgrade.ControlPlane
 	}
-	return empty, []upgrade.Task{{Record: record, Dead: !s.alive(), Losses: r.lossesOf(s.Machine)}}, nil
+	return empty, []upgrade.Task{{Record: record, Dead: !s.alive(), Losses: r.lossesOf(s.Machine, s.disks.all)}}, nil
 }
 
 // Apply takes the steps after the drain. Each one asks the preflight for its own permit.
@@ -79,17 +79,6 @@ func (c *removalChange) Apply(ctx context.Context, w *upgrade.Work) error {
 // Verify has nothing to add, because each step waits for its effect.
 func (*removalChange) Verify(context.Context, *upgrade.Work) error { return nil }
 
-// rollout returns the options with which the loop carries out the removal.
-func (r *Removal) rollout(ctx context.Context) (upgrade.Options, error) {
-	o := r.options
-	o.Change, o.RunID = &removalChange{r: r}, r.id
-	o.Store, o.Members = removalStore{runStore{r.u}, r}, r.member
-	o.Publish = func(e store.Event) { r.live.Publish(r.own(e)) }
-	run, found, err := o.Store.Run(ctx, o.Cluster)
-	o.Continue = found && run.Finished.IsZero()
-	return o, err
-}
-
 // member returns the one node that the loop looks at. The hold that the removal itself sets does not stop it.
 func (r *Removal) member(ctx context.Context) ([]upgrade.Member, error) {
 	members, err := r.u.listMembers(ctx)
@@ -99,14 +88,6 @@ func (r *Removal) member(ctx context.Context) ([]upgrade.Member, error) {
 	machine, err := machines.At(r.live.State, r.node)
 	removed := machine.Hold != nil && machine.Hold.Removed
 	return slices.DeleteFunc(members, func(m upgrade.Member) bool { return m.Name != r.node.Name || removed }), err
-}
-
-// own gives an event of the loop the ID and the remedy of this removal.
-func (r *Removal) own(e store.Event) store.Event {
-	if e.Run = r.id; e.Hint != "" {
-		e.Hint = "when that is fixed, run `" + r.command() + "` again"
-	}
-	return e
 }
 
 // ended returns the error of a removal from that of its rollout.
@@ -124,12 +105,12 @@ func (r *Removal) ended(result upgrade.Result, err error) error {
 	return fmt.Errorf("%s: %s; nothing else was done to it: run this again, or keep the node with `kubectl uncordon %s`", n.Node, n.Error, cmp.Or(n.KubernetesName, n.Node))
 }
 
-// removalStore keeps a removal apart from the upgrade of its cluster. Node and cluster show which steps are left, so
+// removalStore keeps a removal or a wipe apart from the upgrade of its cluster. Node and cluster show which steps are left, so
 // only the run is stored, and only while it owes the step "after" of a hook. Its approval ends with the process: nothing
 // continues a removal but a person who confirms a new plan.
 type removalStore struct {
 	runStore
-	r *Removal // nil after its process has ended
+	r *nodeJob // nil after its process has ended
 }
 
 func (s removalStore) Run(_ context.Context, cluster string) (run upgrade.Run, found bool, err error) {
@@ -168,7 +149,7 @@ func (s removalStore) Record(ctx context.Context, _ upgrade.Record, event store.
 	return s.Tell(ctx, event)
 }
 
-// EndRemovalHooks runs the steps "after" that an interrupted removal of the cluster owes, if there are any.
+// EndRemovalHooks runs the steps "after" that an interrupted removal or wipe of the cluster owes, if there are any.
 func (u *Upgrade) EndRemovalHooks(ctx context.Context) error {
 	runs := removalStore{runStore: runStore{u}}
 	if _, owes, err := runs.Run(ctx, u.Request.Cluster); err != nil || !owes {

@@ -1,9 +1,6 @@
 package cluster
 
 import (
-	"context"
-	"time"
-
 	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
@@ -70,15 +67,15 @@ var removalChecks = []struct {
 // findings returns the reasons not to remove the node, including those why etcd cannot lose a member now (I13).
 func (r *Removal) findings(s situation) []upgrade.Finding {
 	found := []upgrade.Finding{}
-	_, refusals := preflight.Check(s.Machine, r.action(), r.consent(s))
+	_, refusals := preflight.Check(s.Machine, r.action(), r.consent(s, s.disks.all))
 	for _, refusal := range refusals {
 		if refusal.Code == preflight.CodeEtcd && len(s.Etcd.Findings) > 0 {
 			found = append(found, s.Etcd.Findings...) // each has a code and a remedy of its own
 			continue
 		}
-		found = append(found, upgrade.Finding{Code: upgrade.Code(refusal.Code), Blocks: upgrade.ScopeRun, Node: r.node.Name, Text: refusal.Text, Hint: refusal.Hint})
+		found = append(found, r.preflightFindings(refusal)...)
 	}
-	return append(found, r.clusterFindings(s)...)
+	return append(append(found, r.clusterFindings(s)...), r.diskNotes(s)...)
 }
 
 // clusterFindings returns those that lie in the cluster, and not in the machine or in etcd.
@@ -97,25 +94,6 @@ func (r *Removal) clusterFindings(s situation) (found []upgrade.Finding) {
 		}
 	}
 	return found
-}
-
-// guardFindings shows in the plan what the loop will ask: the windows, and the user's checks. The checks are
-// left to the loop while an interrupted removal has hooks in force.
-func (r *Removal) guardFindings(ctx context.Context) ([]upgrade.Finding, error) {
-	var found []upgrade.Finding
-	if open, opens := r.options.Windows.At(time.Now()); !open && !r.OutsideWindow {
-		found = append(found, upgrade.Finding{
-			Code: CodeWindow, Blocks: upgrade.ScopeRun, Text: "no maintenance window is open: the next one opens at " + opens.Format(time.RFC3339),
-			Hint: "--outside-window starts immediately",
-		})
-	}
-	if _, owes, err := (removalStore{runStore: runStore{r.u}}).Run(ctx, r.node.Cluster); err != nil || owes {
-		return found, err
-	}
-	for _, c := range r.options.Custom.Look(ctx, []string{r.node.Name}) {
-		found = append(found, c.Finding())
-	}
-	return found, nil
 }
 
 // withPrefix puts a prefix before a text, unless the text is empty.

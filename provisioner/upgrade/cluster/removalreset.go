@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -12,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -35,6 +34,9 @@ func (r *Removal) command() string {
 	command := "provision remove " + r.node.Name + " --cluster " + r.node.Cluster
 	if r.ToMaintenance {
 		command += " --to-maintenance"
+	}
+	if r.WipeDataDisks != "" {
+		command += " --wipe-data-disks=" + r.WipeDataDisks
 	}
 	return command
 }
@@ -102,7 +104,9 @@ func (r *Removal) keeps(s situation) []string {
 	}
 	kept := []string{"Talos " + s.Running.Version + " on " + s.SystemDisk}
 	for _, disk := range preflight.Survivors(s.Machine, preflight.Reset) {
-		kept = append(kept, disk.String())
+		if !slices.ContainsFunc(s.disks.all.Disks, func(d store.DataDisk) bool { return d.Path == disk.Disk }) {
+			kept = append(kept, disk.String())
+		}
 	}
 	return kept
 }
@@ -112,14 +116,7 @@ func (s situation) resetStep() string {
 }
 
 func (r *Removal) resetVolumes(ctx context.Context, s situation) error {
-	permit, err := r.permit(ctx, s, nil)
-	if err != nil {
-		return err
-	}
-	if err := permit.ResetVolumes(ctx, r.live.Talos(r.node)); !errors.Is(err, talos.ErrOutcomeUnknown) {
-		return err
-	}
-	return nil // awaitMaintenance finds out
+	return r.orderReset(ctx, s, func(permit preflight.Permit) error { return permit.ResetVolumes(ctx, r.live.Talos(r.node)) })
 }
 
 // awaitMaintenance returns when the machine itself answers in maintenance mode, at any address (I5, I21). It never

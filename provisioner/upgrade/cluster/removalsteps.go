@@ -14,7 +14,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machines"
-	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -54,16 +53,18 @@ func (r *Removal) steps(s situation) []removalStep {
 	}{
 		{s.drains(), removalStep{"cordon and drain " + name, nil}},
 		{true, removalStep{"hold its machine, so that no other run touches it", r.hold}},
+		{len(s.disks.before.Disks) > 0, r.wipeStep(s.disks.before)},
 		// This comes before the pods start on other nodes, because a machine that seems dead may still write to their volumes.
 		{fences && !s.Manual(), removalStep{off, r.switchOff}},
 		{fences && s.Manual(), removalStep{"skip the power-off, because it has no BMC: make sure that the machine is off", r.switchOff}},
 		{len(s.vips) > 0 || s.vipErr != nil, removalStep{s.vipStep(), r.moveVIP}},
 		{s.Etcd.Member == observation.Yes, removalStep{"remove it from etcd, through " + by, r.leaveEtcd}},
 		{wipesDisks && s.Running.Container, removalStep{"let Talos stop the container, which wipes nothing: delete it and its volumes yourself", r.reset}},
-		{wipesDisks && !s.Running.Container, removalStep{"let Talos wipe " + cmp.Or(strings.Join(disks, " and "), "its system disk") + end, r.reset}},
-		{r.ToMaintenance && s.alive(), removalStep{s.resetStep(), r.resetVolumes}},
+		{wipesDisks && !s.Running.Container, removalStep{"let Talos wipe " + cmp.Or(strings.Join(disks, " and "), "its system disk") + end + s.disks.resetClause(), r.reset}},
+		{r.ToMaintenance && s.alive(), removalStep{s.resetStep() + s.disks.resetClause(), r.resetVolumes}},
 		{r.ToMaintenance, removalStep{"wait until it responds in maintenance mode", r.awaitMaintenance}},
 		{s.object != nil, removalStep{"delete the Node object " + name, r.deleteNode}},
+		{len(s.disks.after.Disks) > 0, r.wipeStep(s.disks.after)},
 		{r.ToMaintenance, removalStep{"record that it has no machine config", r.forget}},
 		{wiped && !r.ToMaintenance, removalStep{"record that nothing is installed on it", r.forget}},
 		{!wiped && s.container(), removalStep{"record that it has left the cluster", r.forget}},
@@ -99,7 +100,7 @@ func (r *Removal) hold(_ context.Context, s situation) error {
 
 // leaveEtcd checks once more that etcd can lose the member, right before the removal (I13).
 func (r *Removal) leaveEtcd(ctx context.Context, s situation) error {
-	permit, err := r.permit(ctx, s, nil)
+	permit, err := r.permit(ctx, s, nil, preflight.DataWipe{})
 	if err != nil {
 		return err
 	}
@@ -110,12 +111,8 @@ func (r *Removal) leaveEtcd(ctx context.Context, s situation) error {
 // reset makes the node wipe itself, and waits until the machine is off. If the machine hangs during the shutdown, its
 // BMC switches it off, but only if the machine no longer works as a node.
 func (r *Removal) reset(ctx context.Context, s situation) error {
-	permit, err := r.permit(ctx, s, nil)
-	if err != nil {
-		return err
-	}
 	admin := r.live.Talos(r.node)
-	if err := permit.Reset(ctx, admin); err != nil && !errors.Is(err, talos.ErrOutcomeUnknown) {
+	if err := r.orderReset(ctx, s, func(permit preflight.Permit) error { return permit.Reset(ctx, admin) }); err != nil {
 		return err
 	}
 	late := r.live.Await(ctx, r.u.Config.RebootTimeout, func(ctx context.Context) (string, error) {
@@ -151,7 +148,7 @@ func (r *Removal) switchOff(ctx context.Context, s situation) error {
 		return r.tell("no usable BMC: make sure that the machine is off and stays off")
 	}
 	check := func(ctx context.Context, identify observation.Identify) (preflight.Permit, error) {
-		return r.permit(ctx, s, identify)
+		return r.permit(ctx, s, identify, preflight.DataWipe{})
 	}
 	return r.u.changePower(ctx, r.node, check, func(session *power.Session, permit preflight.Permit) error { return session.PowerOff(ctx, permit) })
 }
@@ -184,14 +181,4 @@ func (r *Removal) forget(_ context.Context, s situation) error {
 	}
 	r.live.Publish(event)
 	return nil
-}
-
-// event returns an event about the node.
-func (r *Removal) event(state upgrade.State, message string) store.Event {
-	return store.Event{Time: time.Now().UTC(), Run: r.id, Cluster: r.node.Cluster, Node: r.node.Name, State: string(state), Message: message}
-}
-
-// tell stores an event about the next step, and then publishes it.
-func (r *Removal) tell(message string) error {
-	return r.live.Announce(r.event(upgrade.Drained, message))
 }

@@ -26,7 +26,7 @@ func TestI11TheRemovalOfADeadBoardLeavesItsNeighbourAlone(t *testing.T) {
 		return n, identity.Facts{Serial: "CHASSIS", BoardSerial: "ZM" + number}
 	}
 	dead, facts := board("1")
-	r := &Removal{node: dead, id: "removal", live: &live.Cluster{Options: live.Options{State: state, Publish: func(store.Event) {}}}}
+	r := &Removal{nodeJob: nodeJob{node: dead, id: "removal", live: &live.Cluster{Options: live.Options{State: state, Publish: func(store.Event) {}}}}}
 	s := situation{Machine: &observation.Machine{Node: dead, Facts: facts}}
 	if err := r.hold(t.Context(), s); err != nil {
 		t.Fatal(err)

@@ -66,7 +66,7 @@ func (p pastRow) Goal() string {
 	switch kind, known := rollout.Find(p.Kind); {
 	case p.Target == "":
 		return p.What()
-	case kind.Removes:
+	case kind.OneNode:
 		return p.What() + " of " + p.Target
 	case !known && !p.Upgrade && p.Kind != "":
 		return p.What() + " " + p.Target

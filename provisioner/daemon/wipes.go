@@ -1,0 +1,129 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/internal/fault"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+var _ web.Wiper = (*Own)(nil)
+
+// wipeHost is a Host that can wipe data disks.
+type wipeHost interface {
+	Wipe(ctx context.Context, r web.WipeRequest, g source.Generation, publish func(store.Event)) (*cluster.Wipe, error)
+}
+
+// wipeOp is the operation of a wipe. Only a request leads here: the daemon neither starts nor continues one.
+type wipeOp struct {
+	d    *Daemon
+	wipe *cluster.Wipe
+	past store.Past
+	plan web.WipePlan
+}
+
+// newWipe plans nothing yet. The files of its generation stay until ctx ends.
+func (d *Daemon) newWipe(ctx context.Context, r web.WipeRequest, by string) (*wipeOp, error) {
+	if _, err := d.leader(); err != nil {
+		return nil, err
+	}
+	host, able := d.opts.Host.(wipeHost)
+	if !able {
+		return nil, web.Unavailable(errors.New("this daemon cannot wipe disks"), "")
+	}
+	wipe, err := host.Wipe(ctx, r, d.pinned(ctx), d.published)
+	if err != nil {
+		return nil, err
+	}
+	if !d.own {
+		wipe.Follow(d.newestGeneration)
+	}
+	return &wipeOp{d: d, wipe: wipe, past: store.Past{ID: wipe.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareWipe), Target: r.Node, By: by, Nodes: 1}}, nil
+}
+
+// Plan implements operation.
+func (o *wipeOp) Plan(ctx context.Context) (p planned, err error) {
+	o.plan, err = o.wipe.Plan(ctx)
+	return planned{past: o.past, digest: o.plan.Digest, changed: errRefusedSince(o.plan.Refusals), nodes: []string{o.past.Target}, touches: []string{o.past.Target}}, err
+}
+
+// Run implements operation.
+func (o *wipeOp) Run(ctx context.Context) error {
+	err := o.wipe.Run(ctx)
+	if errors.Is(err, upgrade.ErrFailed) {
+		o.d.suspendForFailure(planned{past: o.past}, nil)
+	}
+	return err
+}
+
+// PlanWipe implements web.Wiper.
+func (d *Daemon) PlanWipe(ctx context.Context, r web.WipeRequest) (web.WipePlan, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	op, err := d.newWipe(ctx, r, web.Caller(ctx))
+	if err != nil {
+		return web.WipePlan{}, err
+	}
+	busy, err := d.preview(ctx, r.Cluster, op)
+	plan := op.plan
+	if busy != nil {
+		plan.Refusals, plan.Steps, plan.Command, plan.Digest = []web.Obstacle{busyObstacle(busy)}, []string{}, "", ""
+	}
+	return plan, err
+}
+
+// StartWipe implements web.Wiper.
+func (d *Daemon) StartWipe(ctx context.Context, r web.WipeRequest) (web.WipeInfo, error) {
+	if r.Digest == "" {
+		return web.WipeInfo{}, errNoDigest()
+	}
+	j, err := d.submit(ctx, r.Digest, func(running context.Context, _ *leading) (*job, error) {
+		op, err := d.newWipe(running, r, web.Caller(ctx))
+		return &job{op: op}, err
+	})
+	if err != nil {
+		return web.WipeInfo{}, err
+	}
+	return j.wipeInfo(true), nil
+}
+
+func (j *job) wipeInfo(active bool) web.WipeInfo {
+	info := web.WipeInfo{ID: j.past.ID, Cluster: j.past.Cluster, Node: j.past.Target, By: j.past.By, After: j.after, Active: active}
+	if !active {
+		info.Outcome, info.Error = j.outcome, fault.Text(j.err)
+	}
+	return info
+}
+
+// Wipes implements web.Wiper.
+func (d *Daemon) Wipes(context.Context) ([]web.WipeInfo, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := make([]web.WipeInfo, 0, len(d.jobs))
+	for _, j := range newestJobsOf[*wipeOp](d) {
+		all = append(all, j.wipeInfo(j.active()))
+	}
+	slices.SortFunc(all, func(a, b web.WipeInfo) int { return cmp.Compare(a.Cluster, b.Cluster) })
+	return all, nil
+}
+
+// StartWipe implements web.Wiper.
+func (o *Own) StartWipe(ctx context.Context, r web.WipeRequest) (web.WipeInfo, error) {
+	return o.Daemon.StartWipe(web.OnBehalfOf(ctx, o.user), r)
+}
+
+// WaitWipe is like Wait.
+func (o *Own) WaitWipe(ctx context.Context, id string) (web.WipeInfo, error) {
+	j, err := await[*wipeOp](ctx, o, id)
+	if err != nil {
+		return web.WipeInfo{}, err
+	}
+	return j.wipeInfo(false), nil
+}

@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+
+	"github.com/talos-provision/provision/provisioner/internal/diskwipe"
+	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// dataDisks are the data disks that a removal wipes, by its steps.
+type dataDisks struct {
+	all preflight.DataWipe
+	// before are wiped after the drain, inReset by the reset, and after in maintenance mode. Only the first and the last are verified.
+	before, inReset, after preflight.DataWipe
+}
+
+func checkDataDisks(r web.RemovalRequest) error {
+	if r.WipeDataDisks == "" {
+		return nil
+	}
+	if r.Dead {
+		return web.Invalid(errors.New("--wipe-data-disks needs a reachable node, and --dead an unreachable one"), "use only one of them")
+	}
+	if _, err := preflight.ParseMethod("wipe-data-disks", r.WipeDataDisks); err != nil {
+		return web.Invalid(err, "")
+	}
+	return nil
+}
+
+// lookAtDataDisks reads the disks of a machine, if the request wipes them.
+func (r *Removal) lookAtDataDisks(ctx context.Context, m *observation.Machine) (d dataDisks) {
+	if r.WipeDataDisks == "" {
+		return d
+	}
+	r.readDisks(ctx, m)
+	d.all = preflight.DataWipe{Method: talos.WipeMethod(r.WipeDataDisks), Disks: preflight.AllDataDisks(m)}
+	switch {
+	case !r.ToMaintenance:
+		d.before, d.inReset = d.all.Split(m)
+	case m.System == observation.Configured: // otherwise Talos would activate their LVM volumes again as it boots
+		d.inReset, d.after = d.all, d.all
+	default:
+		d.after = d.all
+	}
+	return d
+}
+
+// resetClause completes the step of the reset.
+func (d dataDisks) resetClause() string {
+	switch {
+	case len(d.inReset.Disks) == 0:
+		return ""
+	case len(d.after.Disks) > 0:
+		return "; that also releases its data disks"
+	}
+	return "; that also wipes " + diskwipe.Describe(d.inReset) + ", which nothing can verify afterwards"
+}
+
+func (r *Removal) diskNotes(s situation) []upgrade.Finding {
+	text := diskwipe.Caveat(s.disks.all)
+	if r.WipeDataDisks != "" && s.Usage != nil && len(s.disks.all.Disks) == 0 {
+		text = "it has no data disk"
+	}
+	if text == "" {
+		return nil
+	}
+	return []upgrade.Finding{{Code: "data-disks", Blocks: upgrade.ScopeNote, Node: r.node.Name, Text: text}}
+}
+
+// wipeStep returns the step that wipes some data disks in place.
+func (r *Removal) wipeStep(disks preflight.DataWipe) removalStep {
+	return removalStep{"wipe " + diskwipe.Describe(disks), func(ctx context.Context, s situation) error {
+		if err := s.work.MayDestroy(disks.Losses()); err != nil {
+			return err
+		}
+		return r.wipeInPlace(ctx, s.Host, r.consent(s, disks))
+	}}
+}
+
+// orderReset gives the order of a reset, together with the data disks that only it can wipe. The caller waits for its effect.
+func (r *Removal) orderReset(ctx context.Context, s situation, plain func(preflight.Permit) error) error {
+	var disks preflight.DataWipe
+	if len(s.disks.inReset.Disks) > 0 {
+		disks, plain = s.disks.inReset, func(permit preflight.Permit) error { return r.wipeInReset(ctx, permit) }
+	}
+	permit, err := r.permit(ctx, s, nil, disks)
+	if err != nil {
+		return err
+	}
+	if err := plain(permit); !errors.Is(err, talos.ErrOutcomeUnknown) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,156 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// Wiper is a Controller or a client that can wipe the data disks of a node.
+type Wiper interface {
+	// PlanWipe reads the node's disks. It changes nothing.
+	PlanWipe(ctx context.Context, r WipeRequest) (WipePlan, error)
+	// StartWipe plans a wipe again, and begins it in the background.
+	StartWipe(ctx context.Context, r WipeRequest) (WipeInfo, error)
+	// Wipes returns the newest wipe of each cluster that this process has begun.
+	Wipes(ctx context.Context) ([]WipeInfo, error)
+}
+
+var _ Wiper = (*Client)(nil)
+
+// WipeRequest contains the flags of `provision wipe`.
+type WipeRequest struct {
+	Cluster string `json:"cluster"` // required
+	Node    string `json:"node"`    // required
+	// Disks are serials, WWIDs or device paths.
+	Disks []string `json:"disks"` // required
+	// Method is fast, which is the default, or zeroes.
+	Method string `json:"method,omitempty"`
+	// WipeVolumes lists the user's volumes that may be lost, with commas between their names.
+	WipeVolumes string `json:"wipeVolumes,omitempty"`
+	// Reboot allows a drain and a reboot, if Talos cannot release a disk otherwise.
+	Reboot bool `json:"reboot,omitempty"`
+	// SkipChecks does not run upgrade.checks, which may fail until the disk is in use again.
+	SkipChecks    bool `json:"skipChecks,omitempty"`
+	OutsideWindow bool `json:"outsideWindow,omitempty"`
+	// These fields are as for a reboot.
+	NoDrain       bool   `json:"noDrain,omitempty"`
+	NoHealth      bool   `json:"noHealth,omitempty"`
+	NoSnapshot    bool   `json:"noSnapshot,omitempty"`
+	SingleNode    bool   `json:"singleNode,omitempty"`
+	EvictBarePods bool   `json:"evictBarePods,omitempty"`
+	DrainTimeout  string `json:"drainTimeout,omitempty"`
+	// Digest names the confirmed plan. A start requires it.
+	Digest string `json:"digest,omitempty"`
+}
+
+func (r WipeRequest) check() error {
+	if r.Cluster == "" || r.Node == "" || len(r.Disks) == 0 {
+		return Invalid(errors.New("the request must name a cluster, a node and a disk"), "specify NODE, --cluster and --disk")
+	}
+	return nil
+}
+
+// WipePlan is what a wipe would do.
+type WipePlan struct {
+	Cluster string `json:"cluster"`
+	Node    string `json:"node"`
+	Host    string `json:"host"`
+	// Maintenance means that the node is in maintenance mode.
+	Maintenance bool             `json:"maintenance,omitempty"`
+	Method      string           `json:"method"`
+	Disks       []store.DataDisk `json:"disks"`
+	// Reboots means that the node is drained and rebooted.
+	Reboots bool     `json:"reboots,omitempty"`
+	Steps   []string `json:"steps"`
+	// Refusals forbid the wipe. Notes do not.
+	Refusals []Obstacle `json:"refusals"`
+	Notes    []string   `json:"notes,omitempty"`
+	// Command is the same command with the flags that lift all refusals, if there are such flags.
+	Command string `json:"command,omitempty"`
+	// Digest changes with the disks and their contents. A refused plan has none.
+	Digest string `json:"digest,omitempty"`
+}
+
+// WipeInfo is a wipe that this daemon has begun. The history has its disks.
+type WipeInfo struct {
+	ID      string `json:"run"`
+	Cluster string `json:"cluster"`
+	Node    string `json:"node"`
+	By      string `json:"by,omitempty"`
+	// After is the number of the newest event before the wipe.
+	After  uint64 `json:"after"`
+	Active bool   `json:"active"`
+	// Outcome is how it ended: done, failed or refused. It is empty if it was stopped.
+	Outcome string `json:"outcome,omitempty"`
+	Error   string `json:"error,omitempty"`
+}
+
+func wipeRoutes() []route {
+	return []route{{
+		method: "GET", path: Prefix + "/wipes", role: roleRead, handler: reads(wipes),
+		id: "wipes", summary: "The latest wipe of data disks that this daemon started in each cluster.", result: "The wipes by cluster.",
+	}, {
+		method: "POST", path: Prefix + "/wipes/plans", role: roleAdmin, handler: accepts((*Server).planWipe), slow: true,
+		id: "planWipe", summary: "Show what a wipe of a node's data disks would destroy, and all problems. This changes nothing.", result: "The plan.",
+	}, {
+		method: "POST", path: Prefix + "/wipes", role: roleAdmin, handler: accepts((*Server).startWipe), status: http.StatusAccepted, slow: true,
+		id: "startWipe", summary: "Start wiping data disks of a node.", result: "The wipe has started.",
+	}}
+}
+
+// wiping returns the controller as a Wiper.
+func wiping(c Controller) (Wiper, error) {
+	if w, can := c.(Wiper); can {
+		return w, nil
+	}
+	return nil, Unavailable(errors.New("this controller cannot wipe disks"), "use the daemon of the cluster's site")
+}
+
+func (s *Server) planWipe(c *call, r WipeRequest) (WipePlan, error) {
+	wiper, err := wiping(s.control)
+	if err != nil {
+		return WipePlan{}, err
+	}
+	return wiper.PlanWipe(c.Context(), r)
+}
+
+func (s *Server) startWipe(c *call, r WipeRequest) (WipeInfo, error) {
+	wiper, err := wiping(s.control)
+	if err != nil {
+		return WipeInfo{}, err
+	}
+	info, err := wiper.StartWipe(c.Context(), r)
+	c.note("run", info.ID)
+	return info, err
+}
+
+func wipes(c Controller, ctx context.Context) ([]WipeInfo, error) { //nolint:revive // it has the form of a method
+	wiper, err := wiping(c)
+	if err != nil {
+		return nil, err
+	}
+	return wiper.Wipes(ctx)
+}
+
+// PlanWipe implements Wiper.
+func (c *Client) PlanWipe(ctx context.Context, r WipeRequest) (WipePlan, error) {
+	return post[WipePlan](ctx, c, planTimeout, "/wipes/plans", r)
+}
+
+// StartWipe implements Wiper.
+func (c *Client) StartWipe(ctx context.Context, r WipeRequest) (WipeInfo, error) {
+	return post[WipeInfo](ctx, c, planTimeout, "/wipes", r)
+}
+
+// Wipes implements Wiper.
+func (c *Client) Wipes(ctx context.Context) ([]WipeInfo, error) {
+	return get[[]WipeInfo](ctx, c, "/wipes", nil)
+}
+
+// WaitWipe waits for the end of a wipe. A daemon that was restarted does not continue it.
+func (c *Client) WaitWipe(ctx context.Context, id string) (WipeInfo, error) {
+	return waitListed(ctx, c, c.Wipes, func(w WipeInfo) (bool, bool) { return w.ID == id, !w.Active }, errRestarted("wipe", id))
+}
