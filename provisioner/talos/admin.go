@@ -22,7 +22,7 @@ type Admin struct {
 	Access *Access
 	// Port is the port of the Talos API. 0 means 50000.
 	Port int
-	// Timeout limits each call. 0 means 10 s. Health, Pull and Upgrade have their own limits.
+	// Timeout limits each call. 0 means 10 s. Health, Pull, Upgrade and the calls for data disks have their own limits.
 	Timeout time.Duration
 	// Confirm is called over the same connection before a call that changes the node. If it returns
 	// an error, the call is not made, and the result is an ErrNotConfirmed. A certificate proves
@@ -32,11 +32,14 @@ type Admin struct {
 
 // call opens a connection and passes it to do.
 func (a Admin) call(ctx context.Context, host string, do func(context.Context, *session) error) error {
-	timeout := a.Timeout
-	if timeout <= 0 {
-		timeout = defaultCallTimeout
+	return a.callWithin(ctx, a.timeout(), host, do)
+}
+
+func (a Admin) timeout() time.Duration {
+	if a.Timeout <= 0 {
+		return defaultCallTimeout
 	}
-	return a.callWithin(ctx, timeout, host, do)
+	return a.Timeout
 }
 
 func (a Admin) callWithin(ctx context.Context, timeout time.Duration, host string, do func(context.Context, *session) error) error {

@@ -55,20 +55,44 @@ func (a Admin) ResetVolumes(ctx context.Context, host string, labels []string) e
 	if len(labels) == 0 { // Talos would wipe whole disks
 		return fmt.Errorf("resetting %s: no volume specified", host)
 	}
-	request := &machine.ResetRequest{Reboot: true}
+	return a.reset(ctx, host, &machine.ResetRequest{Reboot: true, SystemPartitionsToWipe: partitionsToWipe(labels)})
+}
+
+// ResetDataDisks is a reset that wipes the disks that r selects, and returns as Reset does. Talos wipes only the signatures of
+// each disk as a whole, so those inside its partitions and logical volumes stay where they were.
+func (a Admin) ResetDataDisks(ctx context.Context, host string, r DiskReset) error {
+	return a.change(ctx, host, func(_ context.Context, c *session) error {
+		disks, _, err := selectDisks(ctx, c, host, false, r.Select)
+		if err != nil {
+			return err
+		}
+		request := &machine.ResetRequest{Reboot: r.Reboot, Mode: machine.ResetRequest_USER_DISKS, UserDisksToWipe: pathsOf(disks)}
+		if r.System {
+			request.Mode, request.SystemPartitionsToWipe = machine.ResetRequest_ALL, partitionsToWipe(r.Labels)
+		} else if len(disks) == 0 {
+			return fmt.Errorf("resetting %s: no disk is selected: %w", host, ErrNotConfirmed)
+		}
+		order, cancel := context.WithTimeout(ctx, a.timeout())
+		defer cancel()
+		return orderReset(order, c, host, request)
+	})
+}
+
+func partitionsToWipe(labels []string) (partitions []*machine.ResetPartitionSpec) {
 	for _, label := range labels {
-		request.SystemPartitionsToWipe = append(request.SystemPartitionsToWipe, &machine.ResetPartitionSpec{Label: label, Wipe: true})
+		partitions = append(partitions, &machine.ResetPartitionSpec{Label: label, Wipe: true})
 	}
-	return a.reset(ctx, host, request)
+	return partitions
 }
 
 func (a Admin) reset(ctx context.Context, host string, request *machine.ResetRequest) error {
 	request.Mode = machine.ResetRequest_SYSTEM_DISK
-	return a.change(ctx, host, func(ctx context.Context, c *session) error {
-		_, err := c.MachineClient.Reset(ctx, request)
-		if err != nil {
-			return changeError(ctx, "resetting", host, err)
-		}
-		return nil
-	})
+	return a.change(ctx, host, func(ctx context.Context, c *session) error { return orderReset(ctx, c, host, request) })
+}
+
+func orderReset(ctx context.Context, c *session, host string, request *machine.ResetRequest) error {
+	if _, err := c.MachineClient.Reset(ctx, request); err != nil {
+		return changeError(ctx, "resetting", host, err)
+	}
+	return nil
 }

@@ -70,7 +70,10 @@ func newSession(conn net.Conn, tlsState tls.ConnectionState) (*session, error) {
 			// Both services exist since Talos 1.13.
 			ImageClient:     machine.NewImageServiceClient(cc),
 			LifecycleClient: machine.NewLifecycleServiceClient(cc),
-			COSI:            state.WrapCore(cosi.NewAdapter(cosiapi.NewStateClient(cc))),
+			// Both exist since Talos 1.14.
+			LVMClient: machine.NewLVMServiceClient(cc),
+			MDClient:  machine.NewMDServiceClient(cc),
+			COSI:      state.WrapCore(cosi.NewAdapter(cosiapi.NewStateClient(cc))),
 		},
 		conn: cc, raw: conn,
 	}, nil

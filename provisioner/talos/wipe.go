@@ -39,23 +39,11 @@ func minorOf(version string) (minor int, known bool) {
 // its UUID, nothing is wiped, and the error is an ErrNotConfirmed (I14). Other errors are an
 // ErrNotInMaintenance, ErrNotSupported or ErrOutcomeUnknown, or say why the node refuses.
 func (p Prober) WipeVolumes(ctx context.Context, host string, volumes []Volume, confirm func(Observation) error) error {
-	if confirm == nil {
-		return fmt.Errorf("wiping volumes of %s: no identity to verify the machine against: %w", host, ErrNotConfirmed)
-	}
-	look, cancel := context.WithTimeout(ctx, p.timeout())
-	defer cancel()
-	o, session, err := p.openMaintenance(look, host, "wiping volumes")
+	o, session, err := p.openConfirmed(ctx, host, "wiping volumes", confirm)
 	if err != nil {
 		return err
 	}
 	defer session.Close()
-	o.Disks, _ = readDisks(look, session, host) // nil tells confirm that they are unknown
-	if o.Volumes, err = readVolumes(look, session, host); err != nil {
-		return err
-	}
-	if err := confirm(o); err != nil {
-		return fmt.Errorf("%w: %w", ErrNotConfirmed, err)
-	}
 	request := &storage.BlockDeviceWipeRequest{}
 	for _, v := range volumes {
 		if !v.among(o.Volumes) {
@@ -68,12 +56,39 @@ func (p Prober) WipeVolumes(ctx context.Context, host string, volumes []Volume, 
 	if len(volumes) == 0 {
 		return nil
 	}
-	ctx, cancel = context.WithTimeout(ctx, wipeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, wipeTimeout)
 	defer cancel()
 	if err := session.BlockDeviceWipe(ctx, request); err != nil {
 		return changeError(ctx, "wiping volumes", host, err)
 	}
-	return awaitGone(ctx, session, host, volumes)
+	// A config must not find the old volumes.
+	return awaitWiped(ctx, func() (bool, error) {
+		left, err := readVolumes(ctx, session, host)
+		return !slices.ContainsFunc(volumes, func(v Volume) bool { return v.among(left) }), err
+	})
+}
+
+// openConfirmed returns a session with a node in maintenance mode, after confirm has accepted the node with its disks and volumes.
+func (p Prober) openConfirmed(ctx context.Context, host, what string, confirm func(Observation) error) (Observation, *session, error) {
+	if confirm == nil {
+		return Observation{}, nil, fmt.Errorf("%s of %s: no identity to verify the machine against: %w", what, host, ErrNotConfirmed)
+	}
+	ctx, cancel := context.WithTimeout(ctx, p.timeout())
+	defer cancel()
+	o, session, err := p.openMaintenance(ctx, host, what)
+	if err != nil {
+		return o, nil, err
+	}
+	o.Disks, _ = readDisks(ctx, session, host) // nil tells confirm that they are unknown
+	if o.Volumes, err = readVolumes(ctx, session, host); err != nil {
+		session.Close()
+		return o, nil, err
+	}
+	if err := confirm(o); err != nil {
+		session.Close()
+		return o, nil, fmt.Errorf("%w: %w", ErrNotConfirmed, err)
+	}
+	return o, session, nil
 }
 
 // among reports whether the same partition is in the list. Without a UUID, nothing proves that.
@@ -81,14 +96,14 @@ func (v Volume) among(list []Volume) bool {
 	return v.UUID != "" && slices.ContainsFunc(list, func(other Volume) bool { return other.Device == v.Device && other.UUID == v.UUID })
 }
 
-// awaitGone waits until Talos has noticed the wipe, so that a config does not find the old volumes.
-func awaitGone(ctx context.Context, c *session, host string, volumes []Volume) error {
+// awaitWiped waits until Talos has noticed a wipe. The look must fail once ctx has ended.
+func awaitWiped(ctx context.Context, look func() (gone bool, err error)) error {
 	for {
-		left, err := readVolumes(ctx, c, host)
+		gone, err := look()
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 		}
-		if !slices.ContainsFunc(volumes, func(v Volume) bool { return v.among(left) }) {
+		if gone {
 			return nil
 		}
 		select {

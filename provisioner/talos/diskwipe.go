@@ -1,0 +1,284 @@
+package talos
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/api/storage"
+	"google.golang.org/protobuf/types/known/emptypb"
+)
+
+const (
+	// discardTimeout allows for the discard of a whole SSD, with which the fast method begins.
+	discardTimeout = 15 * time.Minute
+	// slowestZeroes is in bytes per second.
+	slowestZeroes  = 10_000_000
+	progressPeriod = 2 * time.Second
+	// statSector is the unit of /proc/diskstats, whatever the disk's own is.
+	statSector = 512
+)
+
+var wipeMethods = map[WipeMethod]storage.BlockDeviceWipeDescriptor_Method{
+	WipeFast: storage.BlockDeviceWipeDescriptor_FAST, WipeZeroes: storage.BlockDeviceWipeDescriptor_ZEROES,
+}
+
+// WipeDisks wipes the disks that w selects, all at the same time, after it has removed their holders and partitions. It returns
+// nil when Talos lists nothing on them any more (I21). The node finishes the wipe of a disk even if ctx ends.
+//
+// Nothing has changed after an ErrNotConfirmed, which is also the error for a system disk, a disk with a volume, and a holder
+// with a disk that is not selected (I16). A holder that is not Releasable is an ErrNotSupported. After an ErrOutcomeUnknown
+// or a refusal of the node, some of the disks may be wiped.
+func (a Admin) WipeDisks(ctx context.Context, host string, w DiskWipe) error {
+	return a.change(ctx, host, func(look context.Context, c *session) error {
+		version, _, err := readVersion(look, c)
+		if err != nil {
+			return callError(look, "reading the version", host, err)
+		}
+		return diskWiper{DiskWipe: w, c: c, host: host, version: version}.run(ctx)
+	})
+}
+
+// WipeDisks is Admin.WipeDisks for a node in maintenance mode. It calls confirm as WipeVolumes does.
+func (p Prober) WipeDisks(ctx context.Context, host string, w DiskWipe, confirm func(Observation) error) error {
+	o, session, err := p.openConfirmed(ctx, host, "wiping disks", confirm)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	return diskWiper{DiskWipe: w, c: session, host: host, version: o.Version, maintenance: true}.run(ctx)
+}
+
+// selectDisks returns the disks that choose names, as they are now.
+func selectDisks(ctx context.Context, c *session, host string, maintenance bool, choose DiskSelector) ([]DiskUsage, *blockStack, error) {
+	if choose == nil {
+		return nil, nil, fmt.Errorf("wiping disks of %s: nothing selects them: %w", host, ErrNotConfirmed)
+	}
+	usage, stack, err := readUsage(ctx, c, host, maintenance)
+	if err != nil {
+		return nil, nil, err
+	}
+	paths, err := choose(slices.Clone(usage))
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", ErrNotConfirmed, err)
+	}
+	usage = slices.DeleteFunc(usage, func(u DiskUsage) bool { return u.Disk.System || !slices.Contains(paths, u.Disk.DevPath) })
+	for _, device := range paths {
+		if !slices.Contains(pathsOf(usage), device) {
+			return nil, nil, fmt.Errorf("wiping %s of %s: it is not a data disk: %w", device, host, ErrNotConfirmed)
+		}
+	}
+	return usage, stack, nil
+}
+
+func pathsOf(usage []DiskUsage) (paths []string) {
+	for _, u := range usage {
+		paths = append(paths, u.Disk.DevPath)
+	}
+	return paths
+}
+
+type diskWiper struct {
+	DiskWipe
+	c             *session
+	host, version string
+	maintenance   bool
+}
+
+func (w diskWiper) run(ctx context.Context) error {
+	if _, known := wipeMethods[w.Method]; !known {
+		return fmt.Errorf("wiping disks of %s: unknown method %q", w.host, w.Method)
+	}
+	disks, stack, err := selectDisks(ctx, w.c, w.host, w.maintenance, w.Select)
+	if err != nil || len(disks) == 0 {
+		return err
+	}
+	if err := w.check(disks); err != nil {
+		return err
+	}
+	if err := w.release(ctx, disks, stack); err != nil {
+		return err
+	}
+	for _, u := range disks {
+		if err := w.wipePartitions(ctx, u.Disk.DevPath, stack); err != nil {
+			return err
+		}
+	}
+	if err := w.wipeWhole(ctx, disks); err != nil {
+		return err
+	}
+	return w.await(ctx, disks, func(s *blockStack, disk string) bool { return len(s.signaturesOn(disk))+len(s.holdersOn(disk)) == 0 })
+}
+
+// check finds, before the first change, what Talos would refuse half way or not at all (I12).
+func (w diskWiper) check(disks []DiskUsage) error {
+	for _, u := range disks {
+		what := fmt.Sprintf("wiping %s of %s", u.Disk.DevPath, w.host)
+		if len(u.Volumes) > 0 {
+			return fmt.Errorf("%s: Talos uses it for %s: %w", what, strings.Join(u.Volumes, ", "), ErrNotConfirmed)
+		}
+		for _, h := range u.Holders {
+			if i := slices.IndexFunc(h.Disks, func(d string) bool { return !slices.Contains(pathsOf(disks), d) }); i >= 0 {
+				return fmt.Errorf("%s: its %s %s is also on %s, which is not selected: %w", what, h.Kind, h.Name, h.Disks[i], ErrNotConfirmed)
+			}
+			if !h.Releasable(w.version) {
+				return fmt.Errorf("%s: Talos %s cannot remove its %s %s while it runs: %w", what, w.version, h.Kind, h.Name, ErrNotSupported)
+			}
+		}
+	}
+	return nil
+}
+
+// release removes the holders from the top down. An upper one has more devices under it.
+func (w diskWiper) release(ctx context.Context, disks []DiskUsage, stack *blockStack) error {
+	var holders []Holder
+	for _, u := range disks {
+		holders = append(holders, u.Holders...)
+	}
+	slices.SortStableFunc(holders, func(a, b Holder) int { return cmp.Compare(len(stack.under(b.Device)), len(stack.under(a.Device))) })
+	removed := map[string]bool{}
+	for _, h := range holders {
+		name := h.Device
+		if h.Kind == LogicalVolume {
+			name = path.Dir(h.Name)
+		}
+		if removed[name] {
+			continue
+		}
+		if err := w.remove(ctx, h.Kind, name); err != nil {
+			return err
+		}
+		removed[name] = true
+	}
+	// BlockDeviceWipe goes by the resources, which follow the kernel a moment later.
+	return w.await(ctx, disks, func(s *blockStack, disk string) bool { return len(s.holdersOn(disk)) == 0 })
+}
+
+// remove removes a volume group with all its volumes, or an array.
+func (w diskWiper) remove(ctx context.Context, kind HolderKind, name string) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, wipeTimeout)
+	defer cancel()
+	if kind == LogicalVolume {
+		err = w.c.VolumeGroupRemove(ctx, &machine.LVMServiceVolumeGroupRemoveRequest{VolumeGroup: name})
+	} else {
+		err = w.c.MDDestroy(ctx, &machine.MDDestroyRequest{Device: name})
+	}
+	if err != nil {
+		return changeError(ctx, "removing "+name, w.host, err)
+	}
+	return nil
+}
+
+// wipePartitions keeps a new partition at the same offset from finding an old signature. It begins with the last, because
+// the extended partition of an MBR holds the table of those after it. Talos can only drop a partition from a GPT.
+func (w diskWiper) wipePartitions(ctx context.Context, disk string, stack *blockStack) error {
+	gpt := stack.probed[disk] != nil && stack.probed[disk].Name == "gpt"
+	for _, device := range slices.Backward(stack.on(disk)) {
+		if stack.devices[device] == nil || stack.parentOf(device) != disk {
+			continue
+		}
+		if err := w.wipe(ctx, discardTimeout, &storage.BlockDeviceWipeDescriptor{Device: path.Base(device), DropPartition: gpt}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w diskWiper) wipe(ctx context.Context, limit time.Duration, device *storage.BlockDeviceWipeDescriptor) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if err := w.c.BlockDeviceWipe(ctx, &storage.BlockDeviceWipeRequest{Devices: []*storage.BlockDeviceWipeDescriptor{device}}); err != nil {
+		return changeError(ctx, "wiping /dev/"+device.GetDevice(), w.host, err)
+	}
+	return nil
+}
+
+// wipeWhole starts all disks together. After hours of zeroes on one, the path of the next might belong to another disk (I15).
+func (w diskWiper) wipeWhole(ctx context.Context, disks []DiskUsage) error {
+	limit := discardTimeout
+	if w.Method == WipeZeroes {
+		for _, u := range disks { // they may share a bus
+			limit += time.Duration(u.Disk.Size/slowestZeroes) * time.Second //nolint:gosec // far below the range
+		}
+		defer w.reportProgress(ctx, disks)()
+	}
+	failures := make([]error, len(disks))
+	var work sync.WaitGroup
+	for i, u := range disks {
+		work.Go(func() {
+			failures[i] = w.wipe(ctx, limit, &storage.BlockDeviceWipeDescriptor{Device: path.Base(u.Disk.DevPath), Method: wipeMethods[w.Method]})
+		})
+	}
+	work.Wait()
+	return errors.Join(failures...)
+}
+
+// reportProgress calls Progress at once, then periodically, and a last time in stop.
+func (w diskWiper) reportProgress(ctx context.Context, disks []DiskUsage) (stop func()) {
+	if w.Progress == nil {
+		return func() {}
+	}
+	before := w.written(ctx)
+	report := func(now map[string]uint64) {
+		for _, u := range disks {
+			start, known := before[u.Disk.DevPath]
+			if !known {
+				start = now[u.Disk.DevPath]
+			}
+			w.Progress(u.Disk, min(max(now[u.Disk.DevPath], start)-start, u.Disk.Size))
+		}
+	}
+	report(before)
+	done := make(chan struct{})
+	var work sync.WaitGroup
+	work.Go(func() {
+		for last := false; !last; report(w.written(ctx)) {
+			select {
+			case <-done:
+				last = true
+			case <-time.After(progressPeriod):
+			}
+		}
+	})
+	return func() { close(done); work.Wait() }
+}
+
+// written returns the bytes that each device has written since the boot, or nothing.
+func (w diskWiper) written(ctx context.Context) map[string]uint64 {
+	ctx, cancel := context.WithTimeout(ctx, defaultCallTimeout)
+	defer cancel()
+	bytes := map[string]uint64{}
+	answer, _ := w.c.MachineClient.DiskStats(ctx, &emptypb.Empty{})
+	for _, message := range answer.GetMessages() {
+		for _, d := range message.GetDevices() {
+			bytes["/dev/"+d.GetName()] = d.GetWriteSectors() * statSector
+		}
+	}
+	return bytes
+}
+
+// await waits until clean is true of every disk.
+func (w diskWiper) await(ctx context.Context, disks []DiskUsage, clean func(s *blockStack, disk string) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, wipeTimeout)
+	defer cancel()
+	left := pathsOf(disks)
+	err := awaitWiped(ctx, func() (bool, error) {
+		stack, err := readStack(ctx, w.c, w.host)
+		if err != nil {
+			return false, err
+		}
+		left = slices.DeleteFunc(pathsOf(disks), func(disk string) bool { return clean(stack, disk) })
+		return len(left) == 0, nil
+	})
+	if err != nil {
+		return fmt.Errorf("waiting until %s lists nothing on %s: %w", w.host, strings.Join(left, ", "), err)
+	}
+	return nil
+}
