@@ -31,6 +31,7 @@ func (c *Cluster) networkClients() clients.Set {
 			access, _ := c.Access(n) // without a talosconfig, each call fails
 			return talos.Admin{Access: access, Timeout: c.CallTimeout, Confirm: confirm}
 		},
+		Disks: talos.Prober{Timeout: c.CallTimeout},
 		Observer: func() *observation.Observer {
 			return &observation.Observer{
 				Probe: talos.Prober{Timeout: min(c.CallTimeout, probeTimeout)}.Probe,
