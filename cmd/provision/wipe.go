@@ -35,7 +35,7 @@ upgrades apply. Afterwards it probes the disks again, and records them in the hi
 
 The method fast removes partition tables and signatures. It cannot remove the later copies
 of a Ceph label. The method zeroes overwrites the whole disk, which may take a day, and is
-not a secure erase. Talos finishes the disk that it has begun even if wipe is interrupted.
+not a secure erase. Talos finishes a disk that it has begun even if wipe is interrupted.
 
 Talos deactivates LVM volumes and RAID arrays only since 1.14. Before that, such a disk
 needs --reboot.

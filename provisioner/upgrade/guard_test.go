@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/components"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // kind is a kind of rollout in the model. done says whether a node has its change, exactly once.
@@ -21,9 +22,9 @@ type kind struct {
 	software upgrade.Software
 	runner   func(w *world, o upgrade.Options) (*upgrade.Runner, error)
 	done     func(b *box) bool
-	// removes is the node of a removal, which package cluster carries out in place of runner.
+	// removes is the node of a removal or a wipe, which package cluster carries out in place of runner.
 	removes string
-	// resets means that this removal is to maintenance mode.
+	// resets means that this removal is to maintenance mode, or that this wipe needs a reset.
 	resets bool
 }
 
@@ -38,6 +39,9 @@ var rolloutKinds = []kind{
 	{"removal of a control plane", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "cp-2" && b.boot == 0 && !b.leftEtcd }, "cp-2", false},
 	{"reset to maintenance", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "w-1" && b.boot == 0 }, "w-1", true},
 	{"reset of a control plane", upgrade.SoftwareRemoval, nil, func(b *box) bool { return b.Name != "cp-2" && b.boot == 0 && !b.leftEtcd }, "cp-2", true},
+	{"wipe", upgrade.SoftwareWipe, nil, func(b *box) bool { return b.boot == 0 }, "w-1", false},
+	{"wipe of a control plane", upgrade.SoftwareWipe, nil, func(b *box) bool { return b.boot == 0 }, "cp-2", false},
+	{"wipe with a reboot", upgrade.SoftwareWipe, nil, func(b *box) bool { return (b.boot > 0) == (b.Name == "cp-2") }, "cp-2", true},
 }
 
 func talosRunner(_ *world, o upgrade.Options) (*upgrade.Runner, error) { return upgrade.New(o) }
@@ -141,7 +145,7 @@ var troubles = []trouble{
 }
 
 // changes are the calls that change a node.
-var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "EtcdRemove", "Reset", "ResetVolumes", "PowerOff", "Send", "EtcdDefragment"}
+var changes = []string{"Cordon", "Upgrade", "Reboot", "SetComponent", "ApplyManifests", "EtcdRemove", "Reset", "ResetVolumes", "PowerOff", "Send", "EtcdDefragment", "WipeDisks", "ResetDataDisks"}
 
 // startsTurn reports whether an event is the first of a task. Its state alone does not tell, because a retry is Gated too.
 func startsTurn(e store.Event) bool {
@@ -156,13 +160,13 @@ func TestI17EveryKindOfChangePassesTheSameGuards(t *testing.T) {
 	t.Parallel()
 	for _, k := range rolloutKinds {
 		for i, tr := range troubles {
-			if k.removes != "" && tr.name == "a revert" { // a person orders a removal, and no commit names it
+			if k.removes != "" && tr.name == "a revert" { // a person orders a removal or a wipe, and no commit names it
 				continue
 			}
 			t.Run(k.name+"/"+tr.name, func(t *testing.T) {
 				t.Parallel()
 				first, stride := i%5, 5
-				if os.Getenv("CHAOS_SEEDS") == "all" || k.removes != "" {
+				if os.Getenv("CHAOS_SEEDS") == "all" || k.removes != "" && k.name != "wipe with a reboot" { // the short ones
 					first, stride = 0, 1
 				}
 				for step, reached := first, true; reached && !t.Failed(); step += stride {
@@ -239,7 +243,15 @@ func (r *trial) watch(tr trouble, atStep func() bool) {
 	}
 }
 
+// disk is the serial of the disk that a wipe names.
+func (k kind) disk() string { return map[bool]string{false: "OLD", true: "LVM"}[k.resets] }
+
 func (r *trial) roll(k kind) error {
+	if k.software == upgrade.SoftwareWipe {
+		r.inRack().shelve(k.removes)
+		request := web.WipeRequest{Disks: []string{k.disk()}, Reboot: k.resets}
+		return r.live(func(ctx context.Context) error { return r.inRack().wipe(ctx, r.o, request) })
+	}
 	if k.removes != "" {
 		r.inRack().toMaintenance = k.resets
 		return r.live(func(ctx context.Context) error { return r.inRack().remove(ctx, r.o, k.removes) })
@@ -269,7 +281,11 @@ func (r *trial) finish(k kind, where string, stopped error) {
 			r.t.Errorf("%s: %s runs %s after %d boots, with the new %v", where, name, b.version, b.boot, b.replaced)
 		}
 	}
-	if k.resets && len(r.inRack().reset) != 1 {
+	if k.software == upgrade.SoftwareWipe {
+		if wiped := r.inRack().shelf.wiped; len(wiped) != 1 || wiped[k.disk()] == nil {
+			r.t.Errorf("%s: the wiped disks are %v", where, wiped)
+		}
+	} else if k.resets && len(r.inRack().reset) != 1 {
 		r.t.Errorf("%s: in maintenance mode are %v", where, r.inRack().reset)
 	}
 	if len(r.strangers) > 0 {

@@ -43,6 +43,11 @@ type rack struct {
 	// toMaintenance is the mode of its removals, and reset has the names of the machines that they have left so, by host.
 	toMaintenance bool
 	reset         map[string]string
+	// shelf is nil unless a node has data disks. wipeDataDisks is the flag of its removals.
+	shelf         *shelf
+	wipeDataDisks string
+	// disruption is that of the work in progress.
+	disruption upgrade.Disruption
 }
 
 func uuidOf(name string) string {
@@ -105,7 +110,7 @@ func (r *rack) reach(ctx context.Context) context.Context {
 				Config: func(inventory.Node) (machineconfig.Config, bool) { return machineconfig.Config{}, false },
 			}
 		},
-		Kubernetes: rackKube{kube{r.world}},
+		Kubernetes: rackKube{kube{r.world}}, Disks: rackDisks{r},
 	}
 	if r.habits != nil {
 		set.Custom = rackHooks{r.habits, r}
@@ -118,7 +123,7 @@ func (r *rack) probe(ctx context.Context, host string) talos.Observation {
 	seen := talos.Observation{Host: host, State: talos.Configured}
 	var name string
 	if r.with(func() { name = r.reset[host] }); name != "" {
-		return talos.Observation{Host: host, State: talos.Maintenance, Stage: "maintenance", Ready: true, Facts: identity.Facts{UUID: uuidOf(name)}}
+		return talos.Observation{Host: host, State: talos.Maintenance, Stage: "maintenance", Ready: true, Facts: identity.Facts{UUID: uuidOf(name)}, Volumes: []talos.Volume{}}
 	}
 	switch seen.Err = r.node(ctx, "Probe", host, func(*box) error { return nil }); {
 	case errors.Is(seen.Err, talos.ErrInMaintenance):
@@ -137,7 +142,9 @@ func (r *rack) probe(ctx context.Context, host string) talos.Observation {
 func (r *rack) remove(ctx context.Context, o upgrade.Options, node string) error {
 	r.exchange()
 	defer r.exchange()
-	removal, err := cluster.NewRemoval(r.reach(ctx), r.clusterOptions(o), web.RemovalRequest{Cluster: "prod", Node: node, ToMaintenance: r.toMaintenance}, "mei")
+	r.disruption = upgrade.DisruptionRemoval
+	request := web.RemovalRequest{Cluster: "prod", Node: node, ToMaintenance: r.toMaintenance, WipeDataDisks: r.wipeDataDisks}
+	removal, err := cluster.NewRemoval(r.reach(ctx), r.clusterOptions(o), request, "mei")
 	if err != nil {
 		return err
 	}
@@ -147,9 +154,11 @@ func (r *rack) remove(ctx context.Context, o upgrade.Options, node string) error
 
 // publish shows a step of a removal to the watchers of the world.
 func (r *rack) publish(e store.Event) {
-	record := upgrade.Record{Node: e.Node, State: upgrade.State(e.State), Message: e.Message, Disruption: upgrade.DisruptionRemoval}
-	if strings.HasPrefix(e.Message, "cordoning ") { // an event does not have the step
-		record.Step = "cordoning"
+	record := upgrade.Record{Node: e.Node, State: upgrade.State(e.State), Message: e.Message, Disruption: r.disruption}
+	for prefix, step := range map[string]string{"cordoning ": "cordoning", "wiping /dev": "installing", "rebooting": "ordering"} { // an event does not have the step
+		if strings.HasPrefix(e.Message, prefix) {
+			record.Step = step
+		}
 	}
 	_ = r.do(context.Background(), "Record", e.Node, func() error { // a kill ends the context of the removal
 		wiped := r.boxes[e.Node] == nil // a repeated removal disrupts nothing
@@ -164,16 +173,21 @@ func (r *rack) publish(e store.Event) {
 	r.exchange()
 }
 
-// exchange writes the holds of the world to the state, and reads from there which hooks a removal owes.
+// exchange writes the holds of the world to the state, and reads from there which hooks a removal or the reboot of a wipe owes.
 func (r *rack) exchange() {
 	stored, err := clusters.Registry{State: r.state}.Find("prod")
 	r.check(err)
 	held := map[string]string{}
+	var reboot upgrade.Run
+	rebooted, err := r.state.UpgradeRun("prod", &reboot)
+	r.check(err)
 	r.with(func() {
 		for name, b := range r.boxes {
 			held[name] = b.Held
 		}
-		r.removal = upgrade.Run{}
+		if r.removal = (upgrade.Run{}); rebooted {
+			r.run = reboot
+		}
 		if stored.Removal != nil {
 			r.check(json.Unmarshal(stored.Removal, &r.removal))
 		}

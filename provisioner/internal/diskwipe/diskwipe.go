@@ -31,7 +31,7 @@ func (j Job) InPlace(ctx context.Context, permit preflight.Permit, node prefligh
 		return nil
 	}
 	begin := func() error { return j.note(permit, w.Method, false, "wiping "+Describe(w)) }
-	if err := permit.WipeDataDisks(ctx, node, begin, (&meter{tell: j.Tell}).report); err != nil {
+	if err := permit.WipeDataDisks(ctx, node, begin, meters{j.Tell, map[string]*meter{}}.report); err != nil {
 		return err
 	}
 	return j.note(permit, w.Method, true, "wiped "+Names(w.Disks)+"; Talos finds no partition or signature there now")
@@ -65,7 +65,7 @@ func Names(disks []store.DataDisk) string {
 	return strings.Join(names, " and ")
 }
 
-// assumedRate is that of a hard disk, in bytes a second. Talos wipes one disk after the other.
+// assumedRate is that of a hard disk, in bytes a second. All disks are written at the same time.
 const assumedRate = 150e6
 
 // Describe names the disks and the method of a wipe, with an estimate for zeroes.
@@ -76,7 +76,7 @@ func Describe(w preflight.DataWipe) string {
 	}
 	var size uint64
 	for _, d := range w.Disks {
-		size += d.Size
+		size = max(size, d.Size)
 	}
 	return fmt.Sprintf("%s, about %s at %s/s", text, timeFor(size, assumedRate), humanize.Bytes(assumedRate))
 }
@@ -106,30 +106,32 @@ const (
 	lastInterval  = 5 * time.Minute
 )
 
-// meter turns the bytes that were written into events.
+// meters turn the bytes that were written into events, by the path of each disk.
+type meters struct {
+	tell  func(string) error
+	disks map[string]*meter
+}
+
 type meter struct {
-	tell        func(string) error
-	disk        string
 	began, next time.Time
-	base        uint64
 	interval    time.Duration
 }
 
-func (m *meter) report(disk talos.Disk, written uint64) {
-	now := time.Now()
-	if disk.DevPath != m.disk {
-		m.disk, m.began, m.base, m.interval, m.next = disk.DevPath, now, written, firstInterval, now.Add(firstInterval)
+func (all meters) report(disk talos.Disk, written uint64) {
+	now, m := time.Now(), all.disks[disk.DevPath]
+	if m == nil {
+		all.disks[disk.DevPath] = &meter{began: now, next: now.Add(firstInterval), interval: firstInterval}
 	}
-	if now.Before(m.next) {
+	if m == nil || now.Before(m.next) || written >= disk.Size {
 		return
 	}
 	m.interval = min(2*m.interval, lastInterval)
 	m.next = now.Add(m.interval)
-	took, written := now.Sub(m.began), min(written, disk.Size)
+	took := now.Sub(m.began)
 	message := fmt.Sprintf("zeroing %s for %s; the node reports no progress", disk.DevPath, took.Round(time.Second))
-	if written > m.base {
-		rate := float64(written-m.base) / took.Seconds()
+	if written > 0 {
+		rate := float64(written) / took.Seconds()
 		message = fmt.Sprintf("zeroing %s: %d%% of %s at %s/s, about %s left", disk.DevPath, 100*written/disk.Size, humanize.Bytes(disk.Size), humanize.Bytes(uint64(rate)), timeFor(disk.Size-written, rate))
 	}
-	_ = m.tell(message) // a wipe cannot be stopped, and the record after it reports a broken state
+	_ = all.tell(message) // a wipe cannot be stopped, and the record after it reports a broken state
 }

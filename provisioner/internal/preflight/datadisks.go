@@ -52,7 +52,7 @@ func describeDisk(u talos.DiskUsage) store.DataDisk {
 
 // describeSignature has no device path, so that it stays the same after a reboot.
 func describeSignature(s talos.Signature) string {
-	return cmp.Or(s.Format, "partition") + when(s.Label != "", " %q", s.Label) + when(s.UUID != "", " %s", s.UUID)
+	return cmp.Or(s.Format, "unknown content") + when(s.Label != "", " %q", s.Label) + when(s.UUID != "", " %s", s.UUID)
 }
 
 func describeHolder(h talos.Holder) string { return string(h.Kind) + " " + cmp.Or(h.Name, h.Device) }

@@ -81,7 +81,7 @@ func (w *Wipe) Plan(ctx context.Context) (web.WipePlan, error) {
 		}
 	}
 	found := w.preflightFindings(refusals...)
-	if m.System == observation.Configured {
+	if m.System != observation.Maintenance {
 		more, err := w.planGuards(ctx)
 		if err != nil {
 			return web.WipePlan{}, err
@@ -103,15 +103,19 @@ func (w *Wipe) planDisks() (refusals []preflight.Refusal, err error) {
 	return refusals, nil
 }
 
-// planGuards returns what the cluster has against the wipe of a running node, and plans its reboot if it needs one.
+// planGuards returns what the cluster has against the wipe of a member, and plans its reboot if it needs one.
 func (w *Wipe) planGuards(ctx context.Context) ([]upgrade.Finding, error) {
+	switch run, stored, err := (runStore{w.u}).Run(ctx, w.node.Cluster); {
+	case err != nil:
+		return nil, err
+	case stored && run.Finished.IsZero(): // it may be the reboot of this wipe, and the reason why the node is silent
+		return []upgrade.Finding{{Code: CodeUnfinished, Blocks: upgrade.ScopeRun, Text: "a rollout of the cluster is unfinished: " + run.ID, Hint: "first run " + rollout.ResumeCommand(w.node.Cluster)}}, nil
+	case w.machine.System != observation.Configured:
+		return nil, nil
+	}
 	found, err := w.guardFindings(ctx)
 	if err != nil {
 		return nil, err
-	}
-	run, stored, err := runStore{w.u}.Run(ctx, w.node.Cluster)
-	if err != nil || stored && run.Finished.IsZero() {
-		return append(found, upgrade.Finding{Code: CodeUnfinished, Blocks: upgrade.ScopeRun, Text: "a rollout of the cluster is unfinished: " + run.ID, Hint: rollout.ResumeCommand(w.node.Cluster)}), err
 	}
 	if _, busy := w.consent.Data.Split(w.machine); !busy.Reboot || len(busy.Disks) == 0 {
 		return found, nil
