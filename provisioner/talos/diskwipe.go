@@ -13,17 +13,21 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/api/storage"
-	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/talos-provision/provision/provisioner/clock"
 )
 
 const (
 	// discardTimeout allows for the discard of a whole SSD, with which the fast method begins.
 	discardTimeout = 15 * time.Minute
 	// slowestZeroes is in bytes per second.
-	slowestZeroes  = 10_000_000
-	progressPeriod = 2 * time.Second
-	// statSector is the unit of /proc/diskstats, whatever the disk's own is.
-	statSector = 512
+	slowestZeroes = 10_000_000
+	// rereadTime is how long udev may take to have the kernel read a partition table again.
+	rereadTime = 5 * time.Second
+	// partitionAttempts are a second apart.
+	partitionAttempts = 5
 )
 
 var wipeMethods = map[WipeMethod]storage.BlockDeviceWipeDescriptor_Method{
@@ -114,7 +118,7 @@ func (w diskWiper) run(ctx context.Context) error {
 	if err := w.wipeWhole(ctx, disks); err != nil {
 		return err
 	}
-	return w.await(ctx, disks, func(s *blockStack, disk string) bool { return len(s.signaturesOn(disk))+len(s.holdersOn(disk)) == 0 })
+	return w.awaitEmpty(ctx, disks)
 }
 
 // check finds, before the first change, what Talos would refuse half way or not at all (I12).
@@ -158,7 +162,7 @@ func (w diskWiper) release(ctx context.Context, disks []DiskUsage, stack *blockS
 		removed[name] = true
 	}
 	// BlockDeviceWipe goes by the resources, which follow the kernel a moment later.
-	return w.await(ctx, disks, func(s *blockStack, disk string) bool { return len(s.holdersOn(disk)) == 0 })
+	return w.await(ctx, disks, func(_ context.Context, s *blockStack, disk string) bool { return len(s.holdersOn(disk)) == 0 })
 }
 
 // remove removes a volume group with all its volumes, or an array.
@@ -179,16 +183,34 @@ func (w diskWiper) remove(ctx context.Context, kind HolderKind, name string) (er
 // wipePartitions keeps a new partition at the same offset from finding an old signature. It begins with the last, because
 // the extended partition of an MBR holds the table of those after it. Talos can only drop a partition from a GPT.
 func (w diskWiper) wipePartitions(ctx context.Context, disk string, stack *blockStack) error {
-	gpt := stack.probed[disk] != nil && stack.probed[disk].Name == "gpt"
 	for _, device := range slices.Backward(stack.on(disk)) {
 		if stack.devices[device] == nil || stack.parentOf(device) != disk {
 			continue
 		}
-		if err := w.wipe(ctx, discardTimeout, &storage.BlockDeviceWipeDescriptor{Device: path.Base(device), DropPartition: gpt}); err != nil {
+		if err := w.wipePartition(ctx, device, stack.probed[device] != nil && stack.probed[device].PartitionUUID != ""); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// wipePartition races with udev, which each wipe wakes. While that probes a partition, the kernel cannot drop it, and while it
+// has the table read again, the partition is missing. One that stays goes with its disk.
+func (w diskWiper) wipePartition(ctx context.Context, device string, drop bool) error {
+	for attempt := 1; ; attempt++ {
+		err := w.wipe(ctx, discardTimeout, &storage.BlockDeviceWipeDescriptor{Device: path.Base(device), DropPartition: drop})
+		code := status.Code(err)
+		// Talos drops a partition only after it has wiped it (siderolabs/talos, wipeDevice in internal/app/storaged/server.go).
+		if code == codes.Internal && strings.Contains(err.Error(), "GPT") {
+			return nil
+		}
+		if code == codes.NotFound && attempt == partitionAttempts { // only the kernel still had it, after an earlier wipe
+			return nil
+		}
+		if code != codes.Internal && code != codes.NotFound || attempt == partitionAttempts || clock.Sleep(ctx, time.Second) != nil {
+			return err
+		}
+	}
 }
 
 func (w diskWiper) wipe(ctx context.Context, limit time.Duration, device *storage.BlockDeviceWipeDescriptor) error {
@@ -220,52 +242,26 @@ func (w diskWiper) wipeWhole(ctx context.Context, disks []DiskUsage) error {
 	return errors.Join(failures...)
 }
 
-// reportProgress calls Progress at once, then periodically, and a last time in stop.
-func (w diskWiper) reportProgress(ctx context.Context, disks []DiskUsage) (stop func()) {
-	if w.Progress == nil {
-		return func() {}
-	}
-	before := w.written(ctx)
-	report := func(now map[string]uint64) {
-		for _, u := range disks {
-			start, known := before[u.Disk.DevPath]
-			if !known {
-				start = now[u.Disk.DevPath]
-			}
-			w.Progress(u.Disk, min(max(now[u.Disk.DevPath], start)-start, u.Disk.Size))
+// awaitEmpty waits for Talos' next probe. udev tries only once to have the kernel forget the partitions of a wiped disk, and
+// fails if another probe has the disk's lock (systemd, blockdev_reread_partition_table). Another wipe makes it try again.
+func (w diskWiper) awaitEmpty(ctx context.Context, disks []DiskUsage) error {
+	wiped := map[string]time.Time{}
+	return w.await(ctx, disks, func(ctx context.Context, s *blockStack, disk string) bool {
+		if len(s.signaturesOn(disk))+len(s.holdersOn(disk)) == 0 {
+			return true
 		}
-	}
-	report(before)
-	done := make(chan struct{})
-	var work sync.WaitGroup
-	work.Go(func() {
-		for last := false; !last; report(w.written(ctx)) {
-			select {
-			case <-done:
-				last = true
-			case <-time.After(progressPeriod):
-			}
+		if p := s.probed[disk]; wiped[disk].IsZero() || p == nil || p.Name != "" {
+			wiped[disk] = time.Now()
+		} else if time.Since(wiped[disk]) > rereadTime {
+			_ = w.wipe(ctx, wipeTimeout, &storage.BlockDeviceWipeDescriptor{Device: path.Base(disk)}) // the next look tells
+			wiped[disk] = time.Now()
 		}
+		return false
 	})
-	return func() { close(done); work.Wait() }
-}
-
-// written returns the bytes that each device has written since the boot, or nothing.
-func (w diskWiper) written(ctx context.Context) map[string]uint64 {
-	ctx, cancel := context.WithTimeout(ctx, defaultCallTimeout)
-	defer cancel()
-	bytes := map[string]uint64{}
-	answer, _ := w.c.MachineClient.DiskStats(ctx, &emptypb.Empty{})
-	for _, message := range answer.GetMessages() {
-		for _, d := range message.GetDevices() {
-			bytes["/dev/"+d.GetName()] = d.GetWriteSectors() * statSector
-		}
-	}
-	return bytes
 }
 
 // await waits until clean is true of every disk.
-func (w diskWiper) await(ctx context.Context, disks []DiskUsage, clean func(s *blockStack, disk string) bool) error {
+func (w diskWiper) await(ctx context.Context, disks []DiskUsage, clean func(ctx context.Context, s *blockStack, disk string) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, wipeTimeout)
 	defer cancel()
 	left := pathsOf(disks)
@@ -274,7 +270,7 @@ func (w diskWiper) await(ctx context.Context, disks []DiskUsage, clean func(s *b
 		if err != nil {
 			return false, err
 		}
-		left = slices.DeleteFunc(pathsOf(disks), func(disk string) bool { return clean(stack, disk) })
+		left = slices.DeleteFunc(pathsOf(disks), func(disk string) bool { return clean(ctx, stack, disk) })
 		return len(left) == 0, nil
 	})
 	if err != nil {
