@@ -72,6 +72,13 @@ func fleetFlags(flags *flag.FlagSet, config *fleet.Config) {
 	flags.BoolVar(&config.DeliverByURL, "deliver-by-url", false, "have provision.yaml deliver machine configs by URL")
 	flags.BoolVar(&config.Installed, "installed", false, "start with the machines of --clusters installed and powered on; needs --machine-configs")
 	flags.BoolVar(&config.Kubernetes, "kubernetes", false, "run a real Kubernetes API for each cluster, from e2e/deps.sh; needs --machine-configs")
+	flags.BoolFunc("used-disks", "give each machine three data disks with what Ceph, LVM and another system have left, for \"provision wipe\"", func(text string) error {
+		used, err := strconv.ParseBool(text)
+		if config.Adjust = nil; used {
+			config.Adjust = (*fleet.Machine).AddUsedDisks
+		}
+		return err
+	})
 	flags.Func("releases", "Talos versions that have an installer, as `v1.12.12,...` (default all)", func(text string) error {
 		config.Releases = strings.Split(text, ",")
 		return nil

@@ -32,7 +32,7 @@ func (f *Fleet) startInstalled(ctx context.Context) error {
 		err = m.Disk.Update(func(s *talosnode.DiskState) {
 			*s = talosnode.DiskState{
 				Device: m.systemDisk(parsed.Machine().Install().Disk()), Version: f.config.TalosVersion, Schematic: orDefault(m.Schematic, VanillaSchematic),
-				Cmdline: "talos.platform=metal", MachineConfig: config, Others: s.Others,
+				Cmdline: "talos.platform=metal", MachineConfig: config, Others: s.Others, Users: s.Users,
 				Volume: fmt.Sprintf("57a7e000-0000-4000-8000-%012x", i+1),
 			}
 			if f.config.Containers {

@@ -70,6 +70,8 @@ type Machine struct {
 	// Faults are the faults of Talos, such as an installation that hangs or installs another
 	// version, or a node that never becomes ready.
 	Faults talosnode.Faults
+	// WriteZeroes, if set, is called when Talos has overwritten half of a disk. It may take its time, or fail the wipe.
+	WriteZeroes func(ctx context.Context, device string) error
 	// OS, if set, replaces the emulated Talos.
 	OS OS
 	// Wrong are the machine's other faults, which Config.Faults decides.

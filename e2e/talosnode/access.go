@@ -71,6 +71,8 @@ var operatorCalls = methods(map[string]string{
 var maintenanceCalls = methods(map[string]string{
 	"/machine.MachineService/": `ApplyConfiguration`,
 	"/storage.StorageService/": `BlockDeviceWipe`,
+	"/machine.LVMService/":     `VolumeGroupRemove`,
+	"/machine.MDService/":      `Destroy`,
 })
 
 // backupCalls are all calls that the role etcd:backup allows.

@@ -15,15 +15,12 @@ import (
 // device, and udev assembles the array again at each boot (siderolabs/talos v1.14.1, ResetSystemDisk and
 // controllers/storage/md_last_resort.go). Only arrays of whole disks are emulated, and only an installation creates them.
 
-// superblock is what go-blockdevice's blkid calls a member. Its label is "talos:" and the name of the array.
-const superblock = "linux_raid_member"
-
 // withArrays returns the devices with the arrays that are assembled from them.
 func (s DiskState) withArrays(devices []Device) []Device {
 	all := slices.DeleteFunc(slices.Clone(devices), func(d Device) bool { return d.members != nil })
 	disks := len(all)
 	for _, p := range s.Others {
-		if p.Filesystem != superblock {
+		if p.Filesystem != RAIDMember {
 			continue
 		}
 		link := "/dev/disk/by-id/md-name-" + p.Label // internal/pkg/md, DevicePath
@@ -46,11 +43,11 @@ func (s *DiskState) createArrays(devices []Device, cfg config.Config) (lost []Pa
 			return d.members != nil || slices.ContainsFunc(all, withheld) || !d.matches(array.Provisioning().VolumeSelector())
 		})
 		for _, d := range members {
-			if len(members) < 2 || slices.ContainsFunc(all, func(p Partition) bool { return p.Disk == d.Path && p.Filesystem == superblock }) {
+			if len(members) < 2 || slices.ContainsFunc(all, func(p Partition) bool { return p.Disk == d.Path && p.Filesystem == RAIDMember }) {
 				continue
 			}
 			lost = append(lost, s.drop(func(p Partition) bool { return p.Disk == d.Path })...)
-			s.Others = append(s.Others, Partition{Disk: d.Path, Label: label, Filesystem: superblock, UUID: newUUID(), Size: d.Size})
+			s.Others = append(s.Others, Partition{Disk: d.Path, Label: label, Filesystem: RAIDMember, UUID: newUUID(), Size: d.Size})
 		}
 	}
 	return lost

@@ -33,7 +33,7 @@ func (n *Node) boot() (*system, error) {
 	if len(s.devices) == 0 && n.cfg.Disk != nil && n.cfg.Container == nil {
 		s.devices = DefaultDevices()
 	}
-	s.devices = disk.withArrays(s.devices)
+	s.devices, s.logicalVolumes = disk.withArrays(s.devices), disk.activate()
 	if n.bare != nil {
 		s.mode = configured
 	} else if disk.Configured() {

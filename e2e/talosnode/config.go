@@ -57,6 +57,8 @@ type Config struct {
 	OnRequest func(ApplyRequest)
 	// OnWipe, if set, is told of every wipe, with the partitions that it has destroyed.
 	OnWipe func(how Wipe, lost []Partition)
+	// WriteZeroes, if set, is called when half of a device is overwritten. It may take its time, or fail the wipe.
+	WriteZeroes func(ctx context.Context, device string) error
 	// PullEtcd, if set, returns when the image of etcd has arrived. A control plane calls it at each
 	// boot.
 	PullEtcd func(context.Context) error
@@ -139,6 +141,9 @@ type Lags struct {
 
 // Faults are failures that the node shows.
 type Faults struct {
+	// BusyPartitions makes each wipe lose its race with a probe (observed on 1.13 for the first of these): a partition cannot be
+	// dropped, and the kernel keeps the partitions of a disk until that is wiped once more (systemd, blockdev_reread_partition_table).
+	BusyPartitions bool
 	// PullFails means that the installer image cannot be pulled. An installation retries forever,
 	// up to 1.12 behind a closed port. An upgrade is refused.
 	PullFails bool

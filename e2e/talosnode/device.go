@@ -25,7 +25,8 @@ type Device struct {
 	Symlinks                    []string
 	Rotational, ReadOnly, CDROM bool
 
-	members []string // the names of the disks of an array
+	members       []string // the names of the devices of an array or a logical volume
+	logicalVolume string   // "group/volume"
 }
 
 // DefaultDevices returns the devices of a node that has a Disk but no Devices.
@@ -83,7 +84,7 @@ type storageService struct {
 // Disks lists the block devices.
 func (s *storageService) Disks(context.Context, *emptypb.Empty) (*storage.DisksResponse, error) {
 	all := &storage.Disks{}
-	for _, d := range s.system.devices {
+	for _, d := range s.system.blockDevices() {
 		all.Disks = append(all.Disks, d.message(s.system.disk().Device))
 	}
 	return &storage.DisksResponse{Messages: []*storage.Disks{all}}, nil

@@ -42,6 +42,11 @@ type DiskState struct {
 	Others []Partition
 	// Dropped are the labels of the partitions that a reset has deleted. The next boot with a config creates them.
 	Dropped []string
+	// Remnants are signatures that a wipe of a data disk has left, and that Talos does not see: the later copies of Ceph's label,
+	// and what was inside a partition or a logical volume.
+	Remnants []Partition
+	// Users run whenever the node is configured, until the system disk is wiped. A drain does not end them.
+	Users []DiskUser
 }
 
 // Installed reports whether Talos is on the disk.
@@ -53,6 +58,7 @@ func (s DiskState) Configured() bool { return len(s.MachineConfig) > 0 }
 func (s DiskState) clone() DiskState {
 	s.MachineConfig, s.HostFiles = bytes.Clone(s.MachineConfig), slices.Clone(s.HostFiles)
 	s.Meta, s.Others, s.Dropped = maps.Clone(s.Meta), slices.Clone(s.Others), slices.Clone(s.Dropped)
+	s.Remnants, s.Users = slices.Clone(s.Remnants), slices.Clone(s.Users)
 	return s
 }
 

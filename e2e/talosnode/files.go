@@ -63,8 +63,11 @@ func (s *system) createUserFiles() string {
 	return joinFailures(failures)
 }
 
-// List lists a folder to a depth, beginning with the folder itself. Of other files than hostFiles, there is only etcd's data.
+// List lists a folder to a depth, beginning with the folder itself. Of other files than hostFiles, there are only etcd's data and procLinks.
 func (s *machineService) List(req *machine.ListRequest, stream grpc.ServerStreamingServer[machine.FileInfo]) error {
+	if links := s.system.procLinks(req.GetRoot()); links != nil {
+		return sendLinks(req.GetRoot(), links, stream)
+	}
 	files := s.system.hostFiles()
 	if s.system.needControlPlane("list") == nil {
 		if files = append(files, constants.EtcdDataPath); s.system.hasEtcdData() {

@@ -97,7 +97,7 @@ func (n *Node) installOnce(how ending) error {
 		lost := s.drop(func(p Partition) bool { return p.Disk == device })
 		*s = DiskState{
 			Device: device, Version: version, Schematic: schematic, MachineConfig: how.data, Meta: s.Meta, Volume: newUUID(),
-			Cmdline: installedCmdline(version, install.extraArgs), Others: s.Others, EtcdMember: s.EtcdMember,
+			Cmdline: installedCmdline(version, install.extraArgs), Others: s.Others, Remnants: s.Remnants, EtcdMember: s.EtcdMember,
 		}
 		s.Provision(devices, how.config)
 		return lost

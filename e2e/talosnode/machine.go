@@ -3,6 +3,7 @@ package talosnode
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -84,6 +85,9 @@ func (s *machineService) Read(req *machine.ReadRequest, stream grpc.ServerStream
 	}
 	if cfg := &s.system.node.cfg; req.GetPath() == defaultEntryFile && !cfg.GRUB && cfg.Container == nil && s.system.disk().Installed() {
 		files[defaultEntryFile] = efiVariable(s.system.disk().defaultEntry(false))
+	}
+	if path.Base(req.GetPath()) == "mountinfo" {
+		s.system.addMountinfo(files)
 	}
 	content, found := files[req.GetPath()]
 	if !found {

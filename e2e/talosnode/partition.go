@@ -24,7 +24,18 @@ type Partition struct {
 	Size uint64
 	// Boots means that it has the boot loader of another operating system.
 	Boots bool
+	// LogicalVolume is "group/volume" for a PhysicalVolume. The volume spans all partitions that name it, and
+	// VolumeFormat is what is in it.
+	LogicalVolume, VolumeFormat string
 }
+
+// Values of Filesystem, with the names of go-blockdevice's blkid.
+const (
+	PhysicalVolume = "lvm2-pv"
+	Bluestore      = "bluestore"
+	// RAIDMember has the name of its array as its label. Talos puts "talos:" before those that it creates.
+	RAIDMember = "linux_raid_member"
+)
 
 // Device returns the path of the partition, such as "/dev/vdb2" or "/dev/nvme0n1p2".
 func (p Partition) Device() string {
@@ -106,7 +117,7 @@ func (s *DiskState) drop(gone func(Partition) bool) (lost []Partition) {
 // erase empties the disk with Talos and the named disks, and returns the partitions that they had.
 func (s *DiskState) erase(disks ...string) (lost []Partition) {
 	lost = s.drop(func(p Partition) bool { return p.Disk == s.Device || slices.Contains(disks, p.Disk) })
-	*s = DiskState{Others: s.Others, EtcdMember: s.EtcdMember}
+	*s = DiskState{Others: s.Others, Remnants: s.Remnants, EtcdMember: s.EtcdMember}
 	return lost
 }
 
@@ -138,6 +149,8 @@ const (
 	WipeByReset     Wipe = "reset"
 	WipeByInstaller Wipe = "installer"
 	WipeByCall      Wipe = "BlockDeviceWipe"
+	WipeByZeroes    Wipe = "BlockDeviceWipe with zeroes"
+	WipeByRemoval   Wipe = "removal of a volume group or an array"
 )
 
 // destroy changes the disks, and tells Config.OnWipe which partitions that has cost.

@@ -16,9 +16,12 @@ import (
 // Paths in this file are those of siderolabs/talos v1.13.0 and v1.14.0-rc.1.
 
 // Reset removes the node from its cluster and empties every disk with a system volume, or only the
-// named partitions. Then it resets the machine or switches it off.
+// named partitions, and the named user disks. Then it resets the machine or switches it off.
 func (s *machineService) Reset(ctx context.Context, req *machine.ResetRequest) (*machine.ResetResponse, error) {
 	sys, actor := s.system, newUUID()
+	if err := sys.checkUserDisks(req); err != nil {
+		return nil, err
+	}
 	labels, err := sys.resetTargets(ctx, req)
 	if err != nil {
 		return nil, err
@@ -42,13 +45,15 @@ func (s *machineService) Reset(ctx context.Context, req *machine.ResetRequest) (
 				sys.self.serve(false)
 			})
 		}
+		var err error
 		switch {
 		case req.GetMode() == machine.ResetRequest_USER_DISKS:
-			return nil
 		case len(req.GetSystemPartitionsToWipe()) == 0:
-			return sys.node.destroy(WipeByReset, (*DiskState).reset)
+			err = sys.node.destroy(WipeByReset, (*DiskState).reset)
+		default:
+			err = sys.node.destroy(WipeByReset, func(d *DiskState) []Partition { return d.wipeVolumes(labels, sys.act.dropsWiped) })
 		}
-		return sys.node.destroy(WipeByReset, func(d *DiskState) []Partition { return d.wipeVolumes(labels, sys.act.dropsWiped) })
+		return errors.Join(err, sys.resetUserDisks(req.GetUserDisksToWipe()))
 	})
 	return &machine.ResetResponse{Messages: []*machine.Reset{{ActorId: actor}}}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 
 	"github.com/cosi-project/runtime/pkg/resource"
@@ -24,6 +25,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+	"github.com/siderolabs/talos/pkg/machinery/resources/storage"
 	"github.com/siderolabs/talos/pkg/machinery/resources/v1alpha1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -86,6 +88,10 @@ func definedTypes(act behaviour) []meta.ResourceWithRD {
 		&block.DiscoveredVolume{}, &etcd.Spec{}, &clusterres.Member{}, &clusterres.Identity{}, &v1alpha1.Service{}, &runtime.SecurityState{}, &runtime.MetaKey{},
 		&k8s.KubeletSpec{}, &k8s.StaticPod{}, &k8s.Manifest{}, &k8s.ExtraManifestsConfig{}, &k8s.APIServerConfig{}, &k8s.ControllerManagerConfig{}, &k8s.SchedulerConfig{},
 		&k8s.StaticPodStatus{}, &k8s.NodeLabelSpec{}, &k8s.NodeTaintSpec{}, &network.OperatorSpec{}, &block.VolumeConfig{}, &runtime.Diagnostic{},
+		&block.Device{}, &block.Symlink{},
+	}
+	if act.removesHolders {
+		types = append(types, &storage.LVMPhysicalVolumeStatus{}, &storage.LVMPhysicalVolumeSpec{}, &storage.MDArrayStatus{})
 	}
 	if act.versionResource {
 		types = append(types, &runtime.Version{})
@@ -159,6 +165,8 @@ func (s *system) resourceRule() state.FilteringRule {
 			return status.Errorf(codes.PermissionDenied, "resource type %q is not supported", access.ResourceType)
 		case access.ResourceType == clusterres.MemberType && s.cluster != nil:
 			s.serveMembers(ctx, access.Verb)
+		case slices.Contains(stackTypes, access.ResourceType):
+			s.publishStack(access.ResourceNamespace, access.ResourceType)
 		}
 		return nil
 	}
@@ -177,7 +185,7 @@ func (s *system) hardwareResources() []resource.Resource {
 		UUID:         s.node.cfg.UUID,
 	}
 	all := append(make([]resource.Resource, 0, 1+len(s.devices)), system)
-	for _, d := range s.devices {
+	for _, d := range s.blockDevices() {
 		all = append(all, d.resource())
 	}
 	return all

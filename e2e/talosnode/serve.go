@@ -56,4 +56,8 @@ func (s *system) register() {
 		machine.RegisterImageServiceServer(s.server, &imageService{system: s})
 		machine.RegisterLifecycleServiceServer(s.server, &lifecycleService{system: s})
 	}
+	if s.act.removesHolders {
+		machine.RegisterLVMServiceServer(s.server, &lvmService{system: s})
+		machine.RegisterMDServiceServer(s.server, &mdService{system: s})
+	}
 }

@@ -27,10 +27,12 @@ type system struct {
 	unproven  bool   // META had the upgrade tag when this boot began
 	args      args
 	devices   []Device
-	bootID    string
-	hostname  string // guarded by mu
-	since     time.Time
-	events    *events
+	// logicalVolumes were activated by this boot.
+	logicalVolumes []Device
+	bootID         string
+	hostname       string // guarded by mu
+	since          time.Time
+	events         *events
 
 	life      context.Context //nolint:containedctx // ends with this boot
 	end       context.CancelFunc
@@ -43,6 +45,11 @@ type system struct {
 	ended     chan ending
 	// kubeletWork wakes superviseKubelet.
 	kubeletWork chan struct{}
+
+	stacking sync.Mutex  // held while the resources of the block devices change
+	stale    []Partition // guarded by stacking; only the kernel still has them
+	unread   []string    // guarded by stacking; the disks whose table udev has once failed to read again
+	zeroing  sync.Map    // has the paths of the devices that are being overwritten
 
 	applying sync.Mutex
 	applied  bool               // guarded by applying
@@ -78,6 +85,8 @@ type system struct {
 	membersIndex uint64
 	// unreadyPods are the static pods with a status that is not ready.
 	unreadyPods []string
+	// written are the bytes of zeroes by device.
+	written map[string]uint64
 }
 
 // ending describes how a boot ends.

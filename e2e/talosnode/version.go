@@ -48,11 +48,13 @@ type behaviour struct {
 	dropsWiped bool
 	// resetsDirectories means that a reset may name a directory volume together with EPHEMERAL.
 	resetsDirectories bool
+	// removesHolders means that LVMService and MDService exist, and the resources of the namespace storage.
+	removesHolders bool
 }
 
 // behaviours are sorted from new to old.
 var behaviours = []behaviour{
-	{from: 14, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, unattended: true, noRebootMode: true, wipesInMaintenance: true, healthNeedsFlannel: true, dropsWiped: true, resetsDirectories: true},
+	{from: 14, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, unattended: true, noRebootMode: true, wipesInMaintenance: true, healthNeedsFlannel: true, dropsWiped: true, resetsDirectories: true, removesHolders: true},
 	{from: 13, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true, dropsWiped: true},
 	{from: 12, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true, dropsWiped: true},
 	{from: 11, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true},

@@ -2,20 +2,15 @@ package talosnode
 
 import (
 	"cmp"
-	"context"
 	"path"
 	"slices"
 
-	"github.com/cosi-project/runtime/pkg/resource"
 	blockpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
-	"github.com/siderolabs/talos/pkg/machinery/api/storage"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/proto"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // volume is a partition that a machine config asks for.
@@ -98,17 +93,22 @@ func (s *system) mountVolumes(cfg config.Config) {
 		s.note(s.node.cfg.Disk.Update(func(d *DiskState) { d.provide(s.devices, userVolumes(cfg)) }))
 	}
 	all := s.disk().Partitions()
-	for _, d := range s.devices {
+	for _, d := range s.blockDevices() {
 		modify(s, block.NewDiscoveredVolume(block.NamespaceName, d.name()), func(r *block.DiscoveredVolume) {
 			*r.TypedSpec() = block.DiscoveredVolumeSpec{DevPath: d.Path, Type: block.DeviceTypeDisk, Size: d.Size}
 			if d.CDROM {
 				r.TypedSpec().Name = "iso9660"
+			} else if member := s.disk().memberOf(d); member != nil && d.logicalVolume != "" {
+				r.TypedSpec().Name = member.VolumeFormat
 			} else if slices.ContainsFunc(all, func(p Partition) bool { return p.Disk == d.Path }) {
 				r.TypedSpec().Name = "gpt"
 			}
 		})
 	}
 	for _, p := range all {
+		if p.Filesystem == RAIDMember && !s.act.removesHolders { // go-blockdevice knows it since v2.0.32
+			p.Filesystem = ""
+		}
 		modify(s, p.discovered(), func(r *block.DiscoveredVolume) { *r.TypedSpec() = *p.discovered().TypedSpec() })
 	}
 	for _, label := range claimed(cfg) {
@@ -175,56 +175,4 @@ func (p Partition) discovered() *block.DiscoveredVolume {
 		*r.TypedSpec() = block.DiscoveredVolumeSpec{DevPath: p.Disk, Type: block.DeviceTypeDisk, Size: p.Size, Name: p.Filesystem, UUID: p.UUID, Label: p.Label}
 	}
 	return r
-}
-
-// BlockDeviceWipe wipes disks and drops partitions that no volume uses. It checks all of them first
-// (Talos: internal/app/storaged/server.go). A partition that is not to be dropped stays as it is.
-func (s *storageService) BlockDeviceWipe(ctx context.Context, req *storage.BlockDeviceWipeRequest) (*storage.BlockDeviceWipeResponse, error) {
-	sys := s.system
-	if sys.mode == maintenance && !sys.act.wipesInMaintenance {
-		return nil, status.Error(codes.Unimplemented, "API is not implemented in maintenance mode")
-	}
-	sys.mu.Lock()
-	cfg := sys.config
-	sys.mu.Unlock()
-	gone := map[string]bool{}
-	for _, wanted := range req.GetDevices() {
-		if err := sys.mayWipe(ctx, cfg, wanted.GetDevice()); err != nil {
-			return nil, err
-		}
-		for _, p := range sys.disk().Others {
-			if device := "/dev/" + wanted.GetDevice(); p.Disk == device || p.Device() == device && wanted.GetDropPartition() {
-				gone[p.Device()] = true
-			}
-		}
-	}
-	err := sys.node.destroy(WipeByCall, func(d *DiskState) []Partition {
-		return d.drop(func(p Partition) bool { return gone[p.Device()] })
-	})
-	if err != nil {
-		return nil, err
-	}
-	for device := range gone {
-		sys.note(sys.resources.Destroy(sys.life, discoveredAt(path.Base(device))))
-	}
-	sys.mountVolumes(cfg)
-	return &storage.BlockDeviceWipeResponse{Messages: []*storage.BlockDeviceWipe{{}}}, nil
-}
-
-func discoveredAt(name string) *resource.Metadata {
-	return block.NewDiscoveredVolume(block.NamespaceName, name).Metadata()
-}
-
-// mayWipe refuses a device that does not exist or is in use.
-func (s *system) mayWipe(ctx context.Context, cfg config.Config, name string) error {
-	if _, err := s.resources.Get(ctx, discoveredAt(name)); err != nil {
-		return status.Errorf(codes.NotFound, "blockdevice %q not found", name)
-	}
-	all := s.disk().Partitions()
-	for _, label := range claimed(cfg) {
-		if p := labelled(all, label); p != nil && (p.Disk == "/dev/"+name || p.Device() == "/dev/"+name) {
-			return status.Errorf(codes.FailedPrecondition, "blockdevice %q is in use by volume %q", name, label)
-		}
-	}
-	return nil
 }
