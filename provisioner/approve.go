@@ -83,6 +83,9 @@ func (p PlanNode) approved(before approval.Machine, found bool) approval.Machine
 	if p.Reinstall {
 		m.Changes = append(m.Changes, approval.Reinstall)
 	}
+	if p.DataWipe != nil {
+		m.Changes, m.Losses = append(m.Changes, approval.WipeData), append(m.Losses, consentTo(p.DataWipe).Losses()...)
+	}
 	switch {
 	case p.Action == ActionResume && found:
 		m.Losses = append(m.Losses, before.Losses...)
@@ -112,6 +115,12 @@ func (n *node) refusal(action preflight.Action, losses []preflight.Loss, now app
 			AcceptDataLoss: n.run.AcceptDataLoss && n.controlPlane && !n.foundEmpty, OutsideWindow: n.run.outsideWindow && now.Closed != "",
 		}.accepted()
 	}
+	if action == preflight.WipeData {
+		next.Changes, next.Losses = []approval.Change{approval.WipeData}, consentTo(n.snapshot().DataWipe).Losses()
+		for i := range next.Losses {
+			next.Losses[i].Survivor = true
+		}
+	}
 	// A hold replaces the record of a reinstallation, and only ToldToWipe outlives that.
 	if r := n.snapshot(); action == preflight.Configure && (n.reinstall || r.Reinstall || !r.ToldToWipe.IsZero()) {
 		for i, l := range losses {
@@ -135,10 +144,11 @@ func (n *node) authorize(action preflight.Action, losses []preflight.Loss, v ver
 	if _, listed := n.run.approval().Find(n.Name, n.machine.ID); listed && refusal.Code == approval.CodeUnapproved && len(losses) > 0 {
 		f.Cause = CauseVolumes
 	}
-	f.Hint = fmt.Sprintf("review and confirm a new plan: provision install --cluster %s --node %s", n.Cluster, n.Name)
+	command := fmt.Sprintf("provision install --cluster %s --node %s", n.Cluster, n.Name)
 	if n.reinstall {
-		f.Hint += " --reinstall " + n.Name
+		command = cmp.Or(n.commandWithData(), reinstallCommand(n.Node, Request{}))
 	}
+	f.Hint = "review and confirm a new plan: " + command
 	return f
 }
 

@@ -29,6 +29,9 @@ func configure(ctx context.Context, n *node) (transition, error) {
 	if step(n.snapshot().Step) == stepApplying {
 		return n.apply(ctx)
 	}
+	if !n.goal.Installs() { // only its data disks keep it from its goal
+		return n.wipeData(ctx)
+	}
 	if err := n.leaveNetworkBoot(ctx); err != nil {
 		return transition{}, err
 	}
@@ -52,6 +55,9 @@ func configure(ctx context.Context, n *node) (transition, error) {
 	replaces, err := n.prepareDisks(ctx)
 	if err != nil {
 		return transition{}, err
+	}
+	if wipesData(n.snapshot()) {
+		return n.wipeData(ctx)
 	}
 	n.amend(func(r *store.Node) { r.InstallDisk, r.InstallDiskID = disk.DevPath, diskID(disk, disks) })
 	message := "machine config passed the dry run; installing Talos to " + strings.TrimSpace(disk.DevPath+" "+disk.Model)

@@ -42,7 +42,7 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	if p = c.judgeMachine(ctx, p, m, request, unfinished); p.Manual {
 		p = judgeManual(p, m, request)
 	}
-	if p = c.judgeConfig(ctx, p, m); p.Was != "" {
+	if p = c.judgeData(ctx, c.judgeConfig(ctx, p, m), m, request, unfinished); p.Was != "" {
 		p.Reason = "was " + p.Was + "; " + p.Reason
 	}
 	p.Reason += p.lackNote()
@@ -144,7 +144,7 @@ func (c *Controller) overtaken(p PlanNode, m *observation.Machine) bool {
 	state := State(m.Record.State)
 	mayHaveFetched := state.InFlight() && c.fetchesConfig(p.node, p.Until)
 	former := m.Record.Reinstall && m.Running.SystemVolume == m.Record.FormerSystem
-	return m.System == observation.Configured && state.Rank() < Maintenance.Rank() && !mayHaveFetched && !former
+	return m.System == observation.Configured && beforeConfig(m.Record) && !mayHaveFetched && !former
 }
 
 // judgeInterrupted decides about a node that the unfinished run has begun to change.
@@ -327,6 +327,6 @@ func (p PlanNode) refuse(f *Failure) PlanNode {
 	if f.Hold {
 		p.Action = ActionHold
 	}
-	p.failure, p.Cause, p.Reason, p.Hint = f, f.Cause, f.reason(), f.Advice()
+	p.failure, p.Cause, p.Reason, p.Hint, p.DataWipe = f, f.Cause, f.reason(), f.Advice(), nil
 	return p
 }

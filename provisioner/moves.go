@@ -65,6 +65,7 @@ func moves() []move {
 		{Booting, "it must be off to be armed after its wipe, and attempts remain", "retry without the wipe", Pending},
 		{Booting, "it was told to wipe its disk but runs the old installation, and attempts remain", "retry with the wipe", Pending},
 
+		{Maintenance, "the plan names data disks that are not wiped yet", "identify them again, and wipe them", Maintenance},
 		{Maintenance, "the boot override is gone, the disk exists, and a dry run succeeds", "record that the machine config is being sent", Maintenance},
 		{Maintenance, "it accepted its machine config, or may have accepted it", "wait for its installation", Configured},
 

@@ -114,6 +114,7 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 	n.renewToken()
 	if p.Action == ActionResume {
 		n.record, n.resumed = p.record, true
+		n.record.DataWipe = p.DataWipe
 		n.record.LastPowerOn, n.record.Since = past(p.record.LastPowerOn), past(p.record.Since)
 		n.record.StageSince, n.record.ToldToWipe = past(p.record.StageSince), past(p.record.ToldToWipe)
 		if n.State() == Armed {
@@ -141,7 +142,7 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 		Reinstall: p.Reinstall, BootMAC: old.BootMAC, Hardware: cmp.Or(p.hardware, old.Hardware), MayBeInUse: p.unknown,
 	}
 	if p.Reinstall {
-		n.record.FormerSystem, n.record.FormerVolumes = p.installation(), systemVolumes(p.volumes)
+		n.record.FormerSystem, n.record.FormerVolumes, n.record.DataWipe = p.installation(), systemVolumes(p.volumes), p.DataWipe
 	}
 	continued, err := c.continues(r, n, old)
 	if err != nil {
@@ -246,7 +247,7 @@ func (n *node) Enter(ctx context.Context, t transition) error {
 func (n *node) Fail(ctx context.Context, reason error) error {
 	n.endBoot(ctx, Failed)
 	n.takeBackBoot(ctx)
-	f := classify(reason)
+	f := n.withDataHint(classify(reason))
 	if !f.Hold {
 		n.run.failures.Add(1)
 	}
@@ -261,7 +262,7 @@ func (n *node) done() bool { return !n.State().GivenUp() && n.Ended() }
 // has reached its goal, or the node waits for a network plug-in that a person must install.
 func Ended(n store.Node, goal Goal) bool {
 	state := State(n.State)
-	return state.GivenUp() || goal.reached(state) || step(n.Step) == stepNoNetwork
+	return state.GivenUp() || goal.reached(state) && !wipesData(n) || step(n.Step) == stepNoNetwork
 }
 
 // snapshot returns a copy of the record.
@@ -291,7 +292,7 @@ func (n *node) tell(message string) error {
 func (n *node) giveUp(f *Failure) error {
 	n.amend(n.noteSource)
 	return n.update(func(r *store.Node) {
-		r.State = string(Failed)
+		r.State, r.DataWipe = string(Failed), nil
 		if step(r.Step) != stepBootstrapping { // other control planes must know that etcd may run there
 			r.Step = ""
 		}

@@ -21,7 +21,9 @@ var refusalCauses = map[preflight.Code]Cause{
 	preflight.CodeHeld: CauseHeld, preflight.CodeWrongMachine: CauseIdentity, preflight.CodeBMC: CauseBMC,
 	preflight.CodeInstalled: CauseConfigured, preflight.CodeInUse: CauseInUse, preflight.CodeVolumes: CauseVolumes,
 	preflight.CodeSingleNode: CauseEtcd, preflight.CodeEtcd: CauseEtcd, preflight.CodeWrongCluster: CauseWrongPKI,
-	preflight.CodeStaleEtcd: CauseStaleEtcd,
+	preflight.CodeStaleEtcd: CauseStaleEtcd, preflight.CodeUnreachable: CauseTalos,
+	preflight.CodeDisksUnread: CauseVolumes, preflight.CodeWrongDisk: CauseVolumes, preflight.CodeNoDataDisk: CauseVolumes, preflight.CodeDiskInUse: CauseVolumes,
+	preflight.CodeDiskShared: CauseVolumes, preflight.CodeDiskBusy: CauseVolumes, preflight.CodeCephLabels: CauseVolumes,
 }
 
 // failureOf returns the failure that holds a node for a refusal.
@@ -72,6 +74,9 @@ func (n *node) check(ctx context.Context, action preflight.Action) (*observation
 		if refusal, _ := n.c.findInstallDisk(ctx, n.config, m); refusal != nil {
 			return nil, refusal
 		}
+	}
+	if action == preflight.Reinstall && m.System == observation.Configured && n.State() == Pending && n.snapshot().DataWipe != nil {
+		n.c.readUsage(ctx, m) // once in each attempt, because it takes long on a busy node (I12)
 	}
 	return m, nil
 }
@@ -147,6 +152,9 @@ func (n *node) consent(m *observation.Machine) preflight.Consent {
 	consent := preflight.Consent{
 		Installation: record.FormerSystem, Volumes: n.run.WipeVolumes, DataLoss: n.acceptsDataLoss(), Begun: n.begun, InUse: n.run.trial.allows(n),
 		OtherDisks: (n.reinstall || record.Reinstall) && n.c.canSweep(n.Node, n.goal),
+	}
+	if m.Usage != nil || m.UsageErr != nil {
+		consent.Data = consentTo(record.DataWipe)
 	}
 	if n.manual {
 		// The plan has decided about its use, and it is in no trial, because the run switches nothing off. For

@@ -30,7 +30,7 @@ type Action string
 const (
 	ActionInstall   Action = "install"   // arm, power cycle, boot and confirm it
 	ActionResume    Action = "resume"    // continue an interrupted run, and do not repeat its power cycle
-	ActionConfigure Action = "configure" // it is in maintenance and confirmed, and gets its machine config without a power cycle
+	ActionConfigure Action = "configure" // it is in maintenance and confirmed, and gets its machine config or a wipe of its data disks without a power cycle
 	ActionFollow    Action = "follow"    // it has this cluster's config, and the run only waits for it
 	ActionDone      Action = "done"      // it is confirmed and already where the run would take it
 	ActionSkip      Action = "skip"      // it is not part of the run
@@ -74,6 +74,8 @@ type PlanNode struct {
 	Manual bool `json:"manual,omitempty"`
 	// Destroys names each disk and volume that the run would wipe, as far as it can be known (I16).
 	Destroys []string `json:"destroys,omitempty"`
+	// DataWipe has the data disks among them. It is nil if the run keeps them.
+	DataWipe *store.DataWipe `json:"wipeDataDisks,omitempty"`
 	// InstallDisk describes the disk that Talos would be installed on. It is empty if the machine's disks are unknown.
 	InstallDisk string `json:"installDisk,omitempty"`
 	// Lacks names the values without which a new node stops in maintenance.
@@ -161,6 +163,9 @@ func (p Plan) Digest() string {
 	for _, n := range p.Nodes {
 		_, _ = fmt.Fprintf(sum, "%q %q %q %q %q %q %q %q %q %q %t %t %q\n", n.node.ID(), n.Action, n.Until, n.Cause, n.BMC, n.Facts, n.TalosVersion, n.SchematicID, n.Arch, n.KernelArgs, n.Reinstall, n.SecureBoot, n.config.Digest())
 		_, _ = fmt.Fprintf(sum, "%t %q %q\n", n.MayBeInUse, n.Destroys, n.installation())
+		if n.DataWipe != nil {
+			_, _ = fmt.Fprintf(sum, "%#v\n", *n.DataWipe)
+		}
 	}
 	_, _ = fmt.Fprintf(sum, "%q %q %q %q %t %q\n", p.Resumes, p.request.MaxFailures, p.request.accepted(), p.granted, p.request.AllAtOnce, p.request.WipeVolumes)
 	if etcd := p.approvedEtcd(); etcd != nil {

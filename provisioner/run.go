@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Request describes a run.
@@ -40,6 +41,9 @@ type Request struct {
 	DrainTimeout time.Duration
 	// WipeVolumes are the names of the user's volumes that may be lost (I16).
 	WipeVolumes []string
+	// WipeDataDisks is the method with which all data disks of the nodes in Reinstall are wiped. Empty keeps them. It has no
+	// effect with Automatic or Continued.
+	WipeDataDisks talos.WipeMethod
 	// AllAtOnce power cycles the machines that may be in use without trying one of them first.
 	AllAtOnce bool
 	// Until is how far the run takes the nodes. If it is empty, nodes with a machine config are

@@ -84,7 +84,7 @@ func touched(record store.Node) bool {
 	case Armed:
 		return at != stepNone && at != stepAsking
 	case Maintenance:
-		return at == stepApplying
+		return at == stepApplying || wipesData(record)
 	default:
 		return state.Between(PowerCycled, Ready)
 	}

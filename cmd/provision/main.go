@@ -108,6 +108,7 @@ type flags struct {
 	// acceptDataLoss allows reinstalling control planes even if etcd loses its data.
 	acceptDataLoss bool
 	wipeVolumes    string
+	wipeDataDisks  string
 	outsideWindow  bool
 	noDrain        bool
 	evictBarePods  bool

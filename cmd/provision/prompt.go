@@ -11,12 +11,14 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/store"
 )
 
 // confirm asks the person whether the machines of the plan may be power cycled and written to, and its bootstrap may run.
 func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	cycled, installed := s.affected(plan)
-	machines := len(cycled) + len(installed) + len(byHand(plan))
+	cleaned := withDataWipe(plan)
+	machines := len(cycled) + len(installed) + len(byHand(plan)) + len(cleaned)
 	steps := len(stepLines(plan, provisioner.StepRun))
 	bootstraps := plan.Etcd != nil && (plan.Etcd.DataLoss || s.terminal) // scripts finish new clusters without --yes
 	if machines+steps == 0 && !bootstraps || s.flags.yes {
@@ -27,6 +29,9 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	}
 	if !s.terminal && machines == 0 {
 		return &statusError{exitRefused, "bootstrap steps would run, and there is no terminal to confirm: pass --yes"}
+	}
+	if !s.terminal && len(cleaned) > 0 {
+		return &statusError{exitRefused, "the data disks of " + foldNames(cleaned) + " would be wiped, and there is no terminal to confirm: pass --yes"}
 	}
 	if !s.terminal && len(cycled)+len(installed) == 0 {
 		return &statusError{exitRefused, "machines without a BMC would be booted from the network, and there is no terminal to confirm: pass --yes"}
@@ -56,15 +61,29 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 			say(s.errOut, "  %s: %s\n", foldNames(g.names), cmp.Or(g.key, "the disk that the machine config selects"))
 		}
 	}
+	if len(cleaned) > 0 {
+		say(s.errOut, "The DATA DISKS named above will be WIPED on %s.\n", foldNames(cleaned))
+	}
 	say(s.errOut, "Continue? Type yes: ")
 	return s.askYes(ctx)
+}
+
+// withDataWipe returns the nodes whose data disks the plan would wipe.
+func withDataWipe(plan provisioner.Plan) (names []string) {
+	for _, n := range plan.Nodes {
+		if n.DataWipe != nil {
+			names = append(names, n.Node)
+		}
+	}
+	return names
 }
 
 // affected returns the nodes whose machines the plan would power cycle, and those whose disks it would
 // write to.
 func (s *session) affected(plan provisioner.Plan) (cycled []string, installed []provisioner.PlanNode) {
 	for _, n := range plan.Nodes {
-		install := n.Action == provisioner.ActionInstall || n.Action == provisioner.ActionResume && len(n.Destroys) > 0
+		dataDisks := len(cmp.Or(n.DataWipe, &store.DataWipe{}).Disks) // their wipe needs no power cycle
+		install := n.Action == provisioner.ActionInstall || n.Action == provisioner.ActionResume && len(n.Destroys) > dataDisks
 		if install && !n.Manual {
 			name := n.Node
 			if n.Was != "" {

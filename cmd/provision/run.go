@@ -49,6 +49,8 @@ func (a *app) runFlags(cmd *cobra.Command) {
 	f.StringVar(&a.flags.reinstall, "reinstall", "", "nodes that may be WIPED and reinstalled even if they run a configured Talos")
 	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes, or bootstrap an empty etcd, even if the cluster's etcd data may be permanently LOST")
 	f.StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
+	f.StringVar(&a.flags.wipeDataDisks, "wipe-data-disks", "", "also WIPE all data disks of the nodes in --reinstall, with the method fast or zeroes")
+	f.Lookup("wipe-data-disks").NoOptDefVal = "fast"
 	f.BoolVar(&a.flags.outsideWindow, "outside-window", false, "reinstall running nodes even if no maintenance window is open")
 	f.BoolVar(&a.flags.noDrain, "no-drain", false, "reinstall running nodes without evicting their pods, and without the Kubernetes API")
 	f.BoolVar(&a.flags.evictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which are not recreated")
@@ -73,7 +75,7 @@ func (a *app) provision(ctx context.Context) error {
 	request := web.RunRequest{
 		Cluster: f.cluster, Nodes: f.nodes, Selector: f.selector, Exclude: f.exclude, OutsideWindow: f.outsideWindow,
 		Reinstall: f.reinstall, AcceptDataLoss: f.acceptDataLoss, WipeVolumes: f.wipeVolumes, AllAtOnce: f.allAtOnce, Until: f.until, MaxFailures: f.maxFailures,
-		NoDrain: f.noDrain, EvictBarePods: f.evictBarePods, DrainTimeout: f.drainTimeout,
+		NoDrain: f.noDrain, EvictBarePods: f.evictBarePods, DrainTimeout: f.drainTimeout, WipeDataDisks: f.wipeDataDisks,
 	}
 	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose, kubeconfig: f.kubeconfig}, func(ctx context.Context, d client) error {
 		read := s.tellInventory(ctx, d, f.compares)

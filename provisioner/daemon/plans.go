@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -87,6 +88,10 @@ func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (prov
 	if err != nil || drain < 0 {
 		return provisioner.Request{}, web.Invalid(fmt.Errorf("drain-timeout: %q is not a valid duration: use a value such as 15m", r.DrainTimeout), "")
 	}
+	method, err := dataWipeOf(r)
+	if err != nil {
+		return provisioner.Request{}, web.Invalid(err, "")
+	}
 	selected, err := selectNodes(tree, r, r.Nodes)
 	if err != nil {
 		return provisioner.Request{}, err
@@ -104,8 +109,19 @@ func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (prov
 	return provisioner.Request{
 		Cluster: r.Cluster, Selected: selected, Reinstall: reinstall, Until: until, MaxFailures: limit,
 		AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: preflight.ParseVolumes(r.WipeVolumes), AllAtOnce: r.AllAtOnce, OutsideWindow: r.OutsideWindow,
-		NoDrain: r.NoDrain, EvictBarePods: r.EvictBarePods, DrainTimeout: drain,
+		NoDrain: r.NoDrain, EvictBarePods: r.EvictBarePods, DrainTimeout: drain, WipeDataDisks: method,
 	}, nil
+}
+
+// dataWipeOf returns the method with which a request wipes data disks, or "".
+func dataWipeOf(r web.RunRequest) (talos.WipeMethod, error) {
+	switch {
+	case r.WipeDataDisks == "":
+		return "", nil
+	case r.Reinstall == "":
+		return "", errors.New("--wipe-data-disks only applies to reinstalled nodes: name them with --reinstall, or use `provision wipe`")
+	}
+	return preflight.ParseMethod("wipe-data-disks", r.WipeDataDisks)
 }
 
 // stepsRequest checks a request for bootstrap steps.

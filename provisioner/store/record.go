@@ -71,6 +71,8 @@ type Node struct {
 	FormerSystem string `json:"formerSystem,omitempty"`
 	// FormerVolumes identify the system volumes of that installation.
 	FormerVolumes []string `json:"formerVolumes,omitempty"`
+	// DataWipe has the data disks that this run has yet to wipe. It is nil once they are wiped, or the node is given up.
+	DataWipe *DataWipe `json:"wipeDataDisks,omitempty"`
 	// ConfiguredBy is the run that gave the machine its config, or found it with one, since it was
 	// last in maintenance. All runs keep this value (I2).
 	ConfiguredBy string `json:"configuredBy,omitempty"`

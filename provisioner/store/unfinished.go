@@ -90,7 +90,7 @@ func (s *Store) unfinishedRuns() ([]Work, error) {
 // suspendWork leaves everything that a backup was in the middle of to a person, and suspends every cluster,
 // because the backup lacks the later stops and holds (I19). A daemon looks for
 // nodes to install as it does at its first start, because the marks would make old changes look new. A machine
-// that had not come up may have been installed since.
+// that had not come up may have been installed since, and a data disk that was to be wiped may have been filled (I15).
 func suspendWork(tx *bbolt.Tx) error {
 	if err := tx.DeleteBucket([]byte(bucketMarks)); err != nil {
 		return err
@@ -108,8 +108,9 @@ func suspendWork(tx *bbolt.Tx) error {
 		return err
 	}
 	return rewrite(tx.Bucket([]byte(bucketNodes)), func(n *Node) bool {
-		n.MayBeInUse = true
-		return !n.SeenInMaintenance && (n.Attempts > 0 || n.Step != "")
+		unseen, wipes := !n.SeenInMaintenance && (n.Attempts > 0 || n.Step != ""), n.DataWipe != nil
+		n.MayBeInUse, n.DataWipe = n.MayBeInUse || unseen, nil
+		return unseen || wipes
 	})
 }
 

@@ -48,6 +48,13 @@ func (d DataDisk) Is(other DataDisk) bool {
 	return same && (d.Serial != "" || d.WWID != "" || d.BusPath == other.BusPath)
 }
 
+// DataWipe is the wipe of a node's data disks, as the plan of its reinstallation has shown it.
+type DataWipe struct {
+	// Method is fast or zeroes.
+	Method string     `json:"method"`
+	Disks  []DataDisk `json:"disks"`
+}
+
 // WipedDisks are the data disks that a job has wiped, or begun to wipe.
 type WipedDisks struct {
 	Disks []WipedDisk `json:"disks"`

@@ -30,6 +30,8 @@ type RunRequest struct {
 	DrainTimeout string `json:"drainTimeout,omitempty"`
 	// WipeVolumes lists the user's volumes that may be lost, with commas between their names.
 	WipeVolumes string `json:"wipeVolumes,omitempty"`
+	// WipeDataDisks wipes all data disks of the nodes in Reinstall, with the method fast or zeroes.
+	WipeDataDisks string `json:"wipeDataDisks,omitempty"`
 	// AllAtOnce power cycles the machines that may be in use without trying one of them first.
 	AllAtOnce bool `json:"allAtOnce,omitempty"`
 	// Until is how far the run takes the nodes. If it is empty, each node has its own goal.

@@ -64,6 +64,8 @@ const (
 	Install   Change = "install"
 	Reinstall Change = "reinstall"
 	Reboot    Change = "reboot"
+	// WipeData wipes the data disks among the losses.
+	WipeData Change = "wipe of data disks"
 	// Repair allows a change although the cluster is unhealthy.
 	Repair Change = "repair"
 )
