@@ -150,7 +150,7 @@ func (m *model) askAnything(cluster string) {
 		r.Until = map[bool]Goal{true: UntilReady, false: UntilConfigured}[c.talosconfig]
 	}
 	r.AcceptDataLoss, r.WipeVolumes, r.Daemon = o.dataLoss, o.volumes, m.oneIn(2)
-	m.askToRun(o, m.withFlags(o, r))
+	m.askToRun(o, m.withDataWipe(o, m.withFlags(o, r)))
 }
 
 // spoil notes that the machines of a node need not come up any more.
@@ -173,6 +173,7 @@ func (m *model) spoilByRemoval(n inventory.Node) {
 func (m *model) befall() {
 	n := m.nodes[m.rng.IntN(len(m.nodes))]
 	m.changeGuards()
+	m.changeDataDisks()
 	switch m.rng.IntN(10) {
 	case 0:
 		m.cutNetwork(n)

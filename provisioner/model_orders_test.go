@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // order is a piece of work as it was asked for. It travels in the context, so that the world knows for
@@ -34,6 +35,7 @@ type order struct {
 	allAtOnce, dataLoss bool
 	outside, noDrain    bool
 	volumes             []string
+	dataWipe            talos.WipeMethod
 	// reinstalls are the machines that its request wants wiped.
 	reinstalls []*machine
 
@@ -72,6 +74,8 @@ type runTruth struct {
 	named  map[*machine]int
 	// shown are the losses that its approved plans have named.
 	shown map[*machine][]string
+	// data are the data disks among them. They end with the state.
+	data []*shownDisk
 }
 
 func (w *world) truthOf(o *order) *runTruth {
@@ -97,7 +101,7 @@ func (m *model) newRun(cluster string) *order {
 func (m *model) carryOut(o *order, what string, work func(context.Context)) {
 	ctx := context.WithValue(m.context(), orderKey{}, o)
 	m.w.mu.Lock()
-	m.w.note(entry{what: didOrder, run: fmt.Sprintf("%s of %s: %s, automatic %t, all at once %t, data loss %t, volumes %v", o.kind, o.cluster, what, o.automatic, o.allAtOnce, o.dataLoss, o.volumes)})
+	m.w.note(entry{what: didOrder, run: fmt.Sprintf("%s of %s: %s, automatic %t, all at once %t, data loss %t, volumes %v, data disks %q", o.kind, o.cluster, what, o.automatic, o.allAtOnce, o.dataLoss, o.volumes, o.dataWipe)})
 	m.w.mu.Unlock()
 	m.busy[o.cluster].Store(true)
 	m.work.Go(func() {
@@ -182,6 +186,7 @@ func (w *world) endRun(o *order, r Request, summary Summary, met map[*machine]in
 		m := w.meant(n)
 		if r.Reinstall[n.ID()] && slices.Contains(names(summary.Done), n.ID()) {
 			w.judgeDone(m, o)
+			w.judgeDataDone(m, o)
 		}
 		m.permissions = slices.DeleteFunc(m.permissions, func(p permission) bool {
 			return p.order == o || n.Install && !p.order.ended.IsZero() && !p.order.ended.After(o.began)

@@ -51,6 +51,7 @@ func (w *world) noteShown(o *order, plan Plan) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, p := range plan.Nodes {
+		w.noteShownData(o, p)
 		if m, shown := w.meant(p.node), w.truthOf(o).shown; !o.unseen && len(p.Destroys) > 0 {
 			shown[m] = append(shown[m], p.Destroys...)
 			w.note(entry{what: didOrder, m: m, run: "shows as lost: " + strings.Join(p.Destroys, "; ")})

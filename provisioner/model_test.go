@@ -33,7 +33,10 @@ const raceSeeds = 40
 // PlayModel plays the random histories. doJob carries out an upgrade or a removal, and guards are those of the product.
 func PlayModel(t *testing.T, doJob func(context.Context, ClusterJob) error, guards func(GuardSettings) reinstall.Source) {
 	t.Helper()
-	required := []string{"a wipe", "a finished reinstallation", "a reset", "a member leaves etcd", "a reboot", "a restore", "a loss that was shown", "another install disk", "a script without a BMC", excuseTrial, countGuarded, countDrained}
+	required := []string{
+		"a wipe", "a finished reinstallation", "a reset", "a member leaves etcd", "a reboot", "a restore", "a loss that was shown", "another install disk", "a script without a BMC", excuseTrial, countGuarded, countDrained,
+		countDataWiped, countDataContinued, countDataChanged,
+	}
 	PlaySeeds(t, modelSeeds, required, func(t *testing.T, seed uint64) map[string]int {
 		t.Helper()
 		m := newModel(t, seed, doJob)
@@ -108,6 +111,7 @@ type model struct {
 	rng *rand.Rand
 	// guardRNG is apart, so that the guards change the rest of a history as little as possible.
 	guardRNG *rand.Rand
+	dataRNG  *rand.Rand // the same for data disks
 	c        *Controller
 	good     []*machine        // these must be up in the end
 	held     map[*machine]bool // at this moment
@@ -131,6 +135,7 @@ func newModel(t *testing.T, seed uint64, doJob func(context.Context, ClusterJob)
 	m := &model{
 		rng:      rand.New(rand.NewPCG(seed, 7)), //nolint:gosec // only a test uses it
 		guardRNG: rand.New(rand.NewPCG(seed, 8)), //nolint:gosec // only a test uses it
+		dataRNG:  rand.New(rand.NewPCG(seed, 9)), //nolint:gosec // only a test uses it
 		held:     map[*machine]bool{}, busy: map[string]*atomic.Bool{"a": {}, "b": {}}, doJob: doJob, inherited: seed%2 == 0,
 	}
 	count, clusters := 3+m.rng.IntN(4), []string{"a", "a", "b"}
@@ -166,6 +171,7 @@ func newModel(t *testing.T, seed uint64, doJob func(context.Context, ClusterJob)
 	m.installEarlier()
 	if m.inherited {
 		m.inherit()
+		m.plugInDataDisks()
 		if m.oneIn(4) {
 			m.exchangeBMCs(nodes[0], nodes[m.rng.IntN(count)])
 		}
@@ -252,6 +258,7 @@ func (m *model) play() {
 	for range lives {
 		m.trouble()
 	}
+	m.reinstallWithData()
 	m.reinstallWorking()
 	m.calm()
 	m.verdict()

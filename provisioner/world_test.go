@@ -43,6 +43,9 @@ type world struct {
 	// person is whether somebody switches on a machine without a BMC when a run asks for it.
 	person bool
 
+	// zeroesTake is how long data disks need to be overwritten.
+	zeroesTake time.Duration
+
 	// modelled means that every piece of work has an order.
 	modelled bool
 	// clusters are by name. A world without them has neither talosconfigs nor machine configs.
@@ -157,6 +160,8 @@ type machine struct {
 	system                 *installation
 	generation, partitions int
 	version                string // of the configured Talos that runs
+	data                   []*dataDisk
+	installs               int
 	// otherSystem means that its disk has another system than Talos, and works that this runs.
 	otherSystem, works bool
 	cut                bool // the controller does not reach its Talos API

@@ -39,6 +39,7 @@ func (m *machine) install(system installation) {
 	system.disk = cmp.Or(system.disk, firstDisk)
 	m.configured, m.system, m.otherSystem = true, &system, false
 	m.generation++
+	m.installs++
 	m.addVolume(system.disk, "STATE", talos.SystemVolume)
 	if m.volume("EPHEMERAL") == nil {
 		m.addVolume(map[bool]string{false: system.disk, true: secondDisk}[m.splitVar], "EPHEMERAL", talos.SystemVolume)
