@@ -49,7 +49,7 @@ func (a *app) runFlags(cmd *cobra.Command) {
 	f.StringVar(&a.flags.reinstall, "reinstall", "", "nodes that may be WIPED and reinstalled even if they run a configured Talos")
 	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes, or bootstrap an empty etcd, even if the cluster's etcd data may be permanently LOST")
 	f.StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
-	f.StringVar(&a.flags.wipeDataDisks, "wipe-data-disks", "", "also WIPE all data disks of the nodes in --reinstall, with the method fast or zeroes")
+	f.StringVar(&a.flags.wipeDataDisks, "wipe-data-disks", "", "with --reinstall: "+wipeDataDisksUsage)
 	f.Lookup("wipe-data-disks").NoOptDefVal = "fast"
 	f.BoolVar(&a.flags.outsideWindow, "outside-window", false, "reinstall running nodes even if no maintenance window is open")
 	f.BoolVar(&a.flags.noDrain, "no-drain", false, "reinstall running nodes without evicting their pods, and without the Kubernetes API")
