@@ -97,6 +97,7 @@ nav:
   - Reinstall a node: howto/reinstall-a-node.md
   - Replace a disk: howto/replace-a-disk.md
   - Hold or remove a node: howto/take-a-node-out.md
+  - Wipe data disks: howto/wipe-data-disks.md
   - Replace a mainboard: howto/replace-a-mainboard.md
   - Replace a dead server: howto/replace-a-dead-server.md
   - Encrypt the secrets: howto/encrypt-secrets.md

@@ -35,6 +35,10 @@ With --to-maintenance, Talos wipes only STATE, EPHEMERAL and the partitions ETCD
 CRI and LOG. The node keeps Talos and its user volumes, and reboots into maintenance mode.
 From there it is installed without a BMC or a network boot.
 
+With --wipe-data-disks, it also wipes all local disks without a system volume, as
+` + "`provision wipe`" + ` does. A disk that is still in use after the drain is wiped by the reset,
+with the method fast and unverified. With --to-maintenance, each is wiped and verified there.
+
 Use --dead for a node that will not come back. remove then checks that the node does not
 respond, and powers its machine off through the BMC. To reinstall a node under its
 own name, use ` + "`provision install --reinstall`" + ` instead.

@@ -57,6 +57,7 @@ var settings = map[string]setting{
 	"docs/howto/use-talosctl.md":           {fleet: fresh, before: laidOut, tools: []string{"talosctl"}},
 	"docs/howto/move-to-another-subnet.md": {fleet: running},
 	"docs/howto/reinstall-a-node.md":       {fleet: withAPI(running)},
+	"docs/howto/wipe-data-disks.md":        {fleet: withUsedDisks(withAPI(running))},
 	"docs/howto/restore-the-controller.md": {fleet: fresh, before: install},
 	"docs/howto/two-controllers.md":        {fleet: fresh, before: backup},
 	"docs/howto/upgrade-talos.md":          {fleet: outdated, before: "sed -i s/v1.12.12/v1.14.1/ nodes/_defaults.yaml"},
@@ -78,6 +79,11 @@ func configured(c fleet.Config) fleet.Config {
 
 func withAPI(c fleet.Config) fleet.Config {
 	c.Kubernetes = true
+	return c
+}
+
+func withUsedDisks(c fleet.Config) fleet.Config {
+	c.Adjust = (*fleet.Machine).AddUsedDisks
 	return c
 }
 

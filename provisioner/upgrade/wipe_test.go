@@ -81,7 +81,7 @@ func TestI13AWipeDoesNotRebootAControlPlaneThatEtcdNeeds(t *testing.T) {
 func TestARefusedWipeNamesTheOneCommandThatLiftsAllRefusals(t *testing.T) {
 	t.Parallel()
 	withShelf(t, "w-1", wipes{}, func(t *testing.T, r *rack, o upgrade.Options) {
-		_, plan, err := r.planWipe(t.Context(), o, web.WipeRequest{Disks: []string{"LVM", "OSD"}})
+		_, plan, err := r.planWipe(t.Context(), o, web.WipeRequest{Disks: []string{"/dev/sdc", "OSD"}})
 		const want = "provision wipe w-1 --cluster prod --disk LVM,OSD --method zeroes --reboot"
 		if err != nil || plan.Command != want || !slices.Equal(refusedFor(plan), []string{"disk-busy", "ceph-labels"}) {
 			t.Errorf("plan %+v: %v", plan, err)

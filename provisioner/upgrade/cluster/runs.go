@@ -88,6 +88,9 @@ func (s runStore) Record(_ context.Context, record upgrade.Record, event store.E
 			return err
 		}
 	}
+	if s.u.partOf != "" && record.State == upgrade.Upgraded { // readers would label it as the end of the wipe
+		event.State = string(upgrade.Pending)
+	}
 	return s.u.State.RecordUpgrade(record.Cluster, record.Node, record, event)
 }
 

@@ -98,9 +98,19 @@ func (w *Wipe) planDisks() (refusals []preflight.Refusal, err error) {
 		if w.consent.Data.Disks, err = preflight.SelectDisks(w.machine, w.request.Disks); err != nil {
 			return nil, web.Invalid(err, "")
 		}
+		w.request.Disks = stableNames(w.consent.Data.Disks)
+		w.again = wipeCommand(w.request)
 	}
 	_, refusals = preflight.Check(w.machine, preflight.WipeData, w.consent)
 	return refusals, nil
+}
+
+// stableNames are for the commands that we print, because a path may be another disk's after a reboot.
+func stableNames(disks []store.DataDisk) (names []string) {
+	for _, d := range disks {
+		names = append(names, cmp.Or(d.Serial, d.WWID, d.Path))
+	}
+	return names
 }
 
 // planGuards returns what the cluster has against the wipe of a member, and plans its reboot if it needs one.
