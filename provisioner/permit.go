@@ -69,13 +69,16 @@ func (n *node) check(ctx context.Context, action preflight.Action) (*observation
 		n.noteInstallation()
 	}
 	n.controlPlane = n.controlPlane || m.Role == observation.ControlPlane
-	if action == preflight.Reinstall && m.System == observation.Configured && n.goal.Installs() {
+	if action != preflight.Reinstall || m.System != observation.Configured {
+		return m, nil
+	}
+	if n.goal.Installs() {
 		// Disks may have been added, filled or renamed since the plan.
 		if refusal, _ := n.c.findInstallDisk(ctx, n.config, m); refusal != nil {
 			return nil, refusal
 		}
 	}
-	if action == preflight.Reinstall && m.System == observation.Configured && n.State() == Pending && n.snapshot().DataWipe != nil {
+	if n.State() == Pending && n.snapshot().DataWipe != nil {
 		n.c.readUsage(ctx, m) // once in each attempt, because it takes long on a busy node (I12)
 	}
 	return m, nil

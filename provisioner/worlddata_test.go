@@ -94,8 +94,8 @@ func (w *world) WipeDisks(ctx context.Context, host string, asked talos.DiskWipe
 
 // wipeDataDisk empties the disk at a path. d is nil for one of m.disks. The caller has the lock.
 func (w *world) wipeDataDisk(m *machine, o *order, path string, d *dataDisk, method talos.WipeMethod) {
-	marks := []string{path}
 	lost := m.destroy(func(v talos.Volume) bool { return v.Disk == path })
+	marks := append(make([]string, 0, 1+len(lost)), path)
 	for _, v := range lost {
 		marks = append(marks, v.UUID)
 	}

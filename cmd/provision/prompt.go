@@ -24,20 +24,19 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	if machines+steps == 0 && !bootstraps || s.flags.yes {
 		return nil
 	}
-	if !s.terminal && machines+steps == 0 {
-		return &statusError{exitRefused, "an empty etcd would be bootstrapped, and there is no terminal to confirm: pass --yes"}
-	}
-	if !s.terminal && machines == 0 {
-		return &statusError{exitRefused, "bootstrap steps would run, and there is no terminal to confirm: pass --yes"}
-	}
-	if !s.terminal && len(cleaned) > 0 {
-		return &statusError{exitRefused, "the data disks of " + foldNames(cleaned) + " would be wiped, and there is no terminal to confirm: pass --yes"}
-	}
-	if !s.terminal && len(cycled)+len(installed) == 0 {
-		return &statusError{exitRefused, "machines without a BMC would be booted from the network, and there is no terminal to confirm: pass --yes"}
-	}
 	if !s.terminal {
-		return &statusError{exitRefused, fmt.Sprintf("%s would be power cycled and %d would have Talos installed on disk, and there is no terminal to confirm: pass --yes", english.Plural(len(cycled), "machine", ""), len(installed))}
+		what := fmt.Sprintf("%s would be power cycled and %d would have Talos installed on disk", english.Plural(len(cycled), "machine", ""), len(installed))
+		switch {
+		case machines+steps == 0:
+			what = "an empty etcd would be bootstrapped"
+		case machines == 0:
+			what = "bootstrap steps would run"
+		case len(cleaned) > 0:
+			what = "the data disks of " + foldNames(cleaned) + " would be wiped"
+		case len(cycled)+len(installed) == 0:
+			what = "machines without a BMC would be booted from the network"
+		}
+		return &statusError{exitRefused, what + ", and there is no terminal to confirm: pass --yes"}
 	}
 	printRisks(s.errOut, plan)
 	say(s.errOut, "\n")

@@ -85,11 +85,12 @@ func TestDataDisksThatCannotBeReadAreWipedAfterAStopInMaintenance(t *testing.T) 
 	s := running(t, 1, 1, (*fleet.Machine).AddUsedDisks)
 	s.provision("bmc", "power", "off", "--node", "node-02", "--yes").says(t, exitDone)
 	command := []string{"install", "--node", "node-02", "--reinstall", "node-02", "--until", "maintenance", "--wipe-data-disks=zeroes"}
-	refused := s.provision(slices.Concat(command, []string{"--yes"})...)
+	confirmed := slices.Concat(command, []string{"--yes"})
+	refused := s.provision(confirmed...)
 	refused.says(t, exitRefused, "cannot be read")
 	s.provision(append(printedInstall(t, refused), "--yes")...).says(t, exitDone)
 	s.provision(command...).says(t, exitRefused, "--yes") // although it needs neither a power cycle nor an installation
 	wantUsedDisks(t, s.machine("node-02"), true)
-	s.provision(append(command, "--yes")...).says(t, exitDone)
+	s.provision(confirmed...).says(t, exitDone)
 	wantUsedDisks(t, s.machine("node-02"), false)
 }
