@@ -256,6 +256,15 @@ var fields = []field{
 		path: "ntp", format: hostFormat, example: "10.20.0.1", set: func(n *Node, v value) { n.NTP = v.text },
 		doc: "NTP server of the node. Use an IP address: Talos cannot parse a hostname in ip=, so a run omits it.",
 	},
+	{path: "power", kind: section, example: "{driver: apc, parameters: {outlet: 3}}", doc: "Power driver of a machine without a BMC, such as a PDU outlet."},
+	{
+		path: "power.driver", example: "apc", set: func(n *Node, v value) { n.Power.Driver = v.text },
+		doc: "Name of an entry of powerDrivers in provision.yaml. It cannot be combined with bmc.address.",
+	},
+	{
+		path: parametersPath, kind: free, example: "{pdu: 10.99.0.5, outlet: 3}",
+		doc: "Values of the parameters that the driver declares, merged key by key with inherited ones. No two nodes may have the same driver and values.",
+	},
 	{
 		path: schematicPath, kind: image, example: "{customization: {extraKernelArgs: [net.ifnames=0]}}", set: func(n *Node, v value) { n.Schematic, n.SchematicID = v.schematic, v.text },
 		doc: "Schematic of the Talos image, in Image Factory format, or the path of a file with it, relative to the inventory file with this field. The ID is computed from it and overrides an inherited schematicID. It replaces an inherited value and is never merged.",

@@ -8,15 +8,15 @@ import (
 
 // values is the result of merging layers: the effective leaf for each field and label.
 type values struct {
-	slots   []*leaf // by slot; nil if it is not set
-	labels  *labels // nil without labels
-	damaged bool
+	slots              []*leaf // by slot; nil if it is not set
+	labels, parameters *labels // nil if no file has any
+	damaged            bool
 	// dataLeaves are the fields data and dataFiles of all files, and data is the former merged.
 	dataLeaves []*leaf
 	data       Data
 }
 
-// labels are those of a file and of the folders above it. A file without labels uses the same value
+// labels are the keys of a free field in a file and in the folders above it. A file without any uses the same value
 // as its folder, because there may be many nodes and labels.
 type labels struct {
 	leaves map[string]*leaf  // by the label's key
@@ -29,18 +29,19 @@ func (l *layer) over(below *values) *values {
 	merged := &values{slots: make([]*leaf, len(fields)), damaged: l.damaged}
 	if below != nil {
 		copy(merged.slots, below.slots)
-		merged.labels = below.labels
+		merged.labels, merged.parameters = below.labels, below.parameters
 		merged.damaged = merged.damaged || below.damaged
 	}
-	own := false
+	var own *labels
 	for i := range l.leaves {
 		leaf := &l.leaves[i]
 		switch {
 		case fields[leaf.slot].kind == free:
-			if !own {
-				merged.labels, own = merged.labels.clone(), true
+			if keys := merged.free(fields[leaf.slot].path); own == nil || *keys != own {
+				own = (*keys).clone()
+				*keys = own
 			}
-			merged.labels.set(leaf)
+			own.set(leaf)
 		case leaf.null:
 			merged.unset(leaf.path)
 		default:
@@ -53,6 +54,32 @@ func (l *layer) over(below *values) *values {
 	return merged
 }
 
+// free returns where the keys of a free field are kept.
+func (v *values) free(path string) **labels {
+	if path == parametersPath {
+		return &v.parameters
+	}
+	return &v.labels
+}
+
+// freeField splits the path of a key that users choose.
+func freeField(path string) (field, key string, found bool) {
+	for _, field := range []string{labelsPath, parametersPath} {
+		if key, found := strings.CutPrefix(path, field+"."); found {
+			return field, key, true
+		}
+	}
+	return "", "", false
+}
+
+// all returns nil if there is no key.
+func (l *labels) all() map[string]string {
+	if l == nil || len(l.texts) == 0 {
+		return nil
+	}
+	return l.texts
+}
+
 func (l *labels) clone() *labels {
 	if l == nil {
 		return &labels{map[string]*leaf{}, map[string]string{}}
@@ -61,7 +88,7 @@ func (l *labels) clone() *labels {
 }
 
 func (l *labels) set(to *leaf) {
-	key, single := strings.CutPrefix(to.path, labelsPath+".")
+	_, key, single := freeField(to.path)
 	switch {
 	case !single: // "labels: null"
 		clear(l.leaves)
@@ -76,6 +103,9 @@ func (l *labels) set(to *leaf) {
 
 // unset clears a field. For a section, it clears everything in it.
 func (v *values) unset(path string) {
+	if strings.HasPrefix(parametersPath, path+".") {
+		v.parameters = nil
+	}
 	for slot := range v.slots {
 		if fields[slot].path == path || strings.HasPrefix(fields[slot].path, path+".") {
 			v.slots[slot] = nil
@@ -88,11 +118,11 @@ func (v *values) leaf(path string) *leaf {
 	if v == nil {
 		return nil
 	}
-	if key, isLabel := strings.CutPrefix(path, labelsPath+"."); isLabel {
-		if v.labels == nil {
-			return nil
+	if field, key, isFree := freeField(path); isFree {
+		if keys := *v.free(field); keys != nil {
+			return keys.leaves[key]
 		}
-		return v.labels.leaves[key]
+		return nil
 	}
 	if key, isData := strings.CutPrefix(path, dataPath+"."); isData {
 		return v.dataLeaf(key)
@@ -117,9 +147,7 @@ func (v *values) node(file string) Node {
 	for _, r := range n.DataReferences() {
 		n.DataFiles = append(n.DataFiles, r.Written)
 	}
-	if v.labels != nil && len(v.labels.texts) > 0 {
-		n.Labels = v.labels.texts
-	}
+	n.Labels, n.Power.Parameters = v.labels.all(), v.parameters.all()
 	return n
 }
 

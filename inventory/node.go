@@ -97,6 +97,8 @@ type Node struct {
 	LegacySections []string `json:"legacySections,omitempty"`
 
 	BMC BMC `json:"bmc,omitzero"`
+	// Power is for a machine without a BMC.
+	Power Power `json:"power,omitzero"`
 
 	// Upgrade has the cluster's settings for upgrades, or is nil. All nodes of a cluster have the
 	// same.

@@ -68,8 +68,11 @@ func (n Node) Origins() map[string]Origin {
 	for key := range n.Data {
 		origins[dataPath+"."+key] = n.Origin(dataPath + "." + key)
 	}
-	if n.values.labels != nil {
-		for _, l := range n.values.labels.leaves {
+	for _, keys := range []*labels{n.values.labels, n.values.parameters} {
+		if keys == nil {
+			continue
+		}
+		for _, l := range keys.leaves {
 			origins[l.path] = l.origin
 		}
 	}

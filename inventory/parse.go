@@ -81,14 +81,15 @@ func (p *parser) mapping(node *yaml.Node, parent string) {
 			continue
 		}
 		first[key.Value] = key.Line
+		field, _, isFree := freeField(parent)
 		switch {
-		case parent == labelsPath+"." && isPassword(key.Value):
+		case isFree && isPassword(key.Value):
 			p.drop(clearPassword(key, path, path))
-		case parent == labelsPath+".":
+		case isFree:
 			if wrong := checkLabelKey(key.Value); wrong != nil {
-				p.report(at(key, wrong.rule, path, "the label "+wrong.message, wrong.hint))
+				p.report(at(key, wrong.rule, path, "the key "+wrong.message, wrong.hint))
 			}
-			p.label(path, val)
+			p.label(field, path, val)
 		default:
 			p.entry(key, path, parent, val)
 		}
@@ -182,8 +183,8 @@ func (p *parser) readWords(f field, val *yaml.Node, l *leaf) bool {
 	return p.judge(f, val, f.whole(l.value.list))
 }
 
-func (p *parser) label(path string, val *yaml.Node) {
-	l := leaf{path: path, slot: slotOf[labelsPath], origin: Origin{File: p.file, Line: val.Line, Column: val.Column}}
+func (p *parser) label(field, path string, val *yaml.Node) {
+	l := leaf{path: path, slot: slotOf[field], origin: Origin{File: p.file, Line: val.Line, Column: val.Column}}
 	switch {
 	case isNull(val):
 		l.null = true

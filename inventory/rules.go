@@ -65,6 +65,8 @@ const (
 	RuleTwoPasswords   Rule = "two-passwords"
 	RuleNoPassword     Rule = "no-password"
 	RuleNoBMCAddress   Rule = "no-bmc-address"
+	RulePower          Rule = "invalid-power"
+	RuleSameOutlet     Rule = "duplicate-outlet"
 	RuleTwoSchematics  Rule = "two-schematics"
 	RulePolicyDiffers  Rule = "upgrade-differs"
 	RuleSignedArgument Rule = "secure-boot-argument"
@@ -201,6 +203,8 @@ var ruleInfos = []RuleInfo{
 	{RuleTwoPasswords, Error, "A BMC has more than one source for its password."},
 	{RuleNoPassword, Warning, "A BMC has no source for its password."},
 	{RuleNoBMCAddress, Warning, "A node to install has BMC credentials, but no bmc.address."},
+	{RulePower, Error, "A node has a power driver and a bmc.address, or a driver or parameters that provision.yaml does not allow."},
+	{RuleSameOutlet, Error, "Two nodes have the same power driver and parameters."},
 	{RuleTwoSchematics, Error, "schematicID does not match the ID of the node's schematic."},
 	{RulePolicyDiffers, Error, "The nodes of a cluster have different upgrade settings."},
 	{RuleSignedArgument, Error, "A node with secureBoot has kernel arguments that its signed image ignores."},

@@ -37,7 +37,7 @@ func bmcComplete(n Node) Findings {
 
 // bmcAddressed finds an address that was probably forgotten. Without it, a run waits for a person.
 func bmcAddressed(n Node) Findings {
-	if !n.Install || n.BMC.Address != "" || n.BMC.Username == "" && len(n.passwordWays()) == 0 {
+	if !n.Install || n.BMC.Address != "" || n.Power.Driver != "" || n.BMC.Username == "" && len(n.passwordWays()) == 0 {
 		return nil
 	}
 	return n.reportNode(RuleNoBMCAddress, "install", "add bmc.address; if the machine has no BMC, set \"bmc: null\"",

@@ -39,7 +39,7 @@ func once(findings Findings) Findings {
 // rules check the existing values of a node.
 var rules = []func(Node) Findings{
 	hostnameIsLabel, addressFits, timeServerIsAddress, passwordOnce, commandLineFits, argsSuffice,
-	schematicOnce, schematicArgsFit, secureBootFits, nodeIDAlone,
+	schematicOnce, schematicArgsFit, secureBootFits, nodeIDAlone, powerOnce,
 }
 
 // completeness rules report missing values. They are skipped if a part of the node's files could

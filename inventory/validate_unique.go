@@ -27,6 +27,7 @@ var unique = []struct {
 	{"interface", RuleSameMAC, func(n Node) []string { return cardMACs(n.Interface) }, ownCardHint},
 	{"bond.members", RuleSameMAC, func(n Node) []string { return cardMACs(n.Bond.Members...) }, ownCardHint},
 	{"bmc.address", RuleSameBMC, func(n Node) []string { return []string{n.BMC.Key()} }, "fix one of them, or set bmc.system if one BMC serves several systems"},
+	{"power", RuleSameOutlet, func(n Node) []string { return []string{n.Power.Key()} }, "an outlet feeds one machine: fix power.parameters of one of them"},
 }
 
 const ownCardHint = "a NIC belongs to one machine: give each node its own MAC, or use the NIC's name"
@@ -184,6 +185,9 @@ func report(sharing group, field string, rule Rule, hint string) Findings {
 
 // place returns where a node gives the value of a field. A MAC may be in mac or in macs.
 func (n Node) place(field, value string) Origin {
+	if field == "power" {
+		return n.outletOrigin()
+	}
 	if field == "mac" {
 		if l := n.values.leaf("mac"); l == nil || identity.NormalizeMAC(l.value.text) != value {
 			return n.Origin("macs")
