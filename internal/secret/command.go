@@ -57,6 +57,8 @@ type Command struct {
 	// Dir is where it runs. Empty means the working directory.
 	Dir   string
 	Stdin []byte
+	// Env has variables in addition to those of this process, as NAME=value.
+	Env []string
 	// Timeout limits it, because a secret store that does not answer must not block the whole fleet.
 	Timeout time.Duration
 }
@@ -85,6 +87,9 @@ func (c Command) Run(ctx context.Context) ([]byte, error) {
 	output := bounded{end: cancel}
 	command := program.Command(timed, c.Words)
 	command.Dir, command.Stdout = c.Dir, &output
+	if c.Env != nil {
+		command.Env = append(command.Environ(), c.Env...)
+	}
 	if c.Stdin != nil {
 		command.Stdin = bytes.NewReader(c.Stdin)
 	}
