@@ -24,6 +24,7 @@ type Known struct {
 	byTrace map[string][]int
 	holds   []store.Hold
 	stale   []record.StaleMember
+	outlets []store.Outlet
 }
 
 // Load reads the machines of a state. Without a state, there are none.
@@ -43,7 +44,11 @@ func Load(s *store.Store) (*Known, error) {
 	if err != nil {
 		return nil, err
 	}
-	return know(all, holds).WithStale(record.AllStale(clusters)), nil
+	outlets, err := s.Outlets()
+	if err != nil {
+		return nil, err
+	}
+	return know(all, holds).WithStale(record.AllStale(clusters)).WithOutlets(outlets), nil
 }
 
 func know(all []store.Machine, holds []store.Hold) *Known {
@@ -78,6 +83,8 @@ type Found struct {
 	Hold *store.Hold
 	// Stale is nil unless the machine may have etcd data from before a restore.
 	Stale *record.StaleMember
+	// Outlet is nil unless an outlet has been shown to feed the machine.
+	Outlet *store.Outlet
 
 	node       inventory.Node
 	lookalikes []store.Machine // only of a new machine
@@ -117,7 +124,7 @@ func (k *Known) Find(n inventory.Node, reported identity.Facts) Found {
 		f.Machine = k.all[it[0]]
 	}
 	k.setCandidates(&f, maybe, lookalikes)
-	f.Hold, f.Stale = f.heldBy(k.holds), f.staleAmong(k.stale)
+	f.Hold, f.Stale, f.Outlet = f.heldBy(k.holds), f.staleAmong(k.stale), f.OutletAmong(k.outlets)
 	return f
 }
 

@@ -205,11 +205,21 @@ func (t boltTx) walk(bucket string, prefix, from []byte, visit func(key, value [
 func (t boltTx) last() (uint64, error) { return t.tx.Bucket([]byte(bucketEvents)).Sequence(), nil }
 
 func (t boltTx) put(bucket string, key, value []byte) error {
-	return t.tx.Bucket([]byte(bucket)).Put(key, value)
+	b := t.tx.Bucket([]byte(bucket))
+	if b == nil {
+		var err error
+		if b, err = t.tx.CreateBucket([]byte(bucket)); err != nil {
+			return err
+		}
+	}
+	return b.Put(key, value)
 }
 
 func (t boltTx) del(bucket string, key []byte) error {
-	return t.tx.Bucket([]byte(bucket)).Delete(key)
+	if b := t.tx.Bucket([]byte(bucket)); b != nil {
+		return b.Delete(key)
+	}
+	return nil
 }
 
 func (t boltTx) append(event []byte) error {

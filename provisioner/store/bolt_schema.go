@@ -162,7 +162,9 @@ func schemaOf(tx *bbolt.Tx, path string) (string, error) {
 	if !older {
 		needed = needed[:0]
 		for _, b := range keptBuckets() {
-			needed = append(needed, b.name)
+			if b.name != bucketOutlets { // the first write creates it
+				needed = append(needed, b.name)
+			}
 		}
 	}
 	for _, name := range needed {

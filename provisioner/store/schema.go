@@ -33,6 +33,7 @@ const (
 	bucketReboots       = "reboots"        // by the ID of a machine: its automatic reboots
 	bucketPending       = "pending"        // by installation: its pending config keys
 	bucketInstallOrders = "install-orders" // by host, which outlasts a rename
+	bucketOutlets       = "outlets"        // by driver and parameters: which machine it feeds
 
 	// Rights only exist in etcd, and are not part of a backup.
 	bucketClaims  = "claims"  // by cluster/node
@@ -83,6 +84,7 @@ func keptBuckets() []kept {
 		{bucketReboots, decodes(func([]time.Time) []byte { return nil })},
 		{bucketPending, decodes(func([]record.PendingKey) []byte { return nil })},
 		{bucketInstallOrders, decodes(func(o record.InstallOrder) []byte { return []byte(o.Host) })},
+		{bucketOutlets, decodes(func(o Outlet) []byte { return []byte(o.Name) })},
 	}
 }
 

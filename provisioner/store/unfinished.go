@@ -95,6 +95,10 @@ func suspendWork(tx *bbolt.Tx) error {
 	if err := tx.DeleteBucket([]byte(bucketMarks)); err != nil {
 		return err
 	}
+	// The backup lacks what has disproved an outlet since.
+	if err := errors.Join(addBuckets(tx), tx.DeleteBucket([]byte(bucketOutlets))); err != nil {
+		return err
+	}
 	all := Suspension{ID: SuspendedByRestore, Cause: SuspendedByRestore, Since: time.Now().UTC()}
 	err := errors.Join(addBuckets(tx), putJSON(boltTx{tx}, bucketSuspensions, []byte(all.ID), all), rewrite(tx.Bucket([]byte(bucketClusters)), revokeOrders))
 	if err != nil {

@@ -1,0 +1,35 @@
+package machines
+
+import (
+	"slices"
+
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// WithOutlets returns the machines together with the outlets that another process has reported.
+func (k *Known) WithOutlets(outlets []store.Outlet) *Known {
+	with := *k
+	with.outlets = outlets
+	return &with
+}
+
+// OutletAmong returns the outlet that has been shown to feed the machine, or nil. A proof permits something, so unlike
+// a hold it does not extend to a machine in doubt (I14).
+func (f Found) OutletAmong(outlets []store.Outlet) *store.Outlet {
+	i := slices.IndexFunc(outlets, func(o store.Outlet) bool { return o.Machine == f.ID })
+	if i < 0 || len(f.Maybe) > 0 {
+		return nil
+	}
+	return &outlets[i]
+}
+
+// ForgetOutlet deletes the proof that an outlet feeds the machine, if there is one.
+func (f Found) ForgetOutlet(s *store.Store) error {
+	outlets, err := s.Outlets()
+	for _, o := range outlets {
+		if err == nil && o.Machine == f.ID {
+			err = s.SetOutlet(store.Outlet{Name: o.Name})
+		}
+	}
+	return err
+}
