@@ -26,8 +26,11 @@ func arm(ctx context.Context, n *node) (transition, error) {
 	if err := n.mayPower(ctx); err != nil {
 		return transition{}, err
 	}
+	if n.outlet.Outlet != nil {
+		return prepareOutlet(ctx, n)
+	}
 	if n.manual {
-		return n.askPerson(), nil
+		return n.askPerson(personHint), nil
 	}
 	override, err := n.armBoot(ctx)
 	if errors.Is(err, bmc.ErrMustBeOff) && !n.BMC.NeverOff {
@@ -50,6 +53,9 @@ func powerCycle(ctx context.Context, n *node) (transition, error) {
 	}
 	if at == stepAsking {
 		return awaitPerson(ctx, n)
+	}
+	if at == stepSwitching {
+		return switchOutlet(ctx, n)
 	}
 	if err := ctx.Err(); err != nil && (at == stepPoweringOff || preflight.MayStart(n.machine) != nil) {
 		return transition{}, err // it is still on, or must not fall back to its disk when nobody serves its network boot
@@ -174,8 +180,12 @@ func rearm(ctx context.Context, n *node) (transition, error) {
 // beginAttempt counts a boot before it begins (I7), and forgets the last one.
 func (n *node) beginAttempt() {
 	n.forgetRequests()
-	n.lastObstacle = ""
 	n.renewToken()
+	n.countAttempt()
+}
+
+func (n *node) countAttempt() {
+	n.lastObstacle = ""
 	n.amend(func(r *store.Node) {
 		r.Attempts++
 		if n.IP == "" {

@@ -51,6 +51,10 @@ type requests struct {
 
 	// caller is what the firmware of a machine without a BMC has shown when it asked for its script, or nil.
 	caller *identity.Facts
+	// strangers are the other nodes whose machines have asked for a script, although no run has booted them. confused means
+	// that one has asked whose unproven outlet a person may have switched.
+	strangers []string
+	confused  bool
 
 	refused   string // why a machine that may be this node got no install script
 	noAddress string // why DHCP gave it no address, although it asked

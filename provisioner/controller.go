@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/outlet"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/bootstrap"
@@ -113,6 +114,8 @@ type Options struct {
 	BootURL string
 	Dial    Dialer
 	Prober  Prober
+	// Outlets has the power drivers of provision.yaml. It may be nil.
+	Outlets *outlet.Set
 	// Delivery is how machine configs reach their nodes. Empty means DeliverByAPI.
 	Delivery Delivery
 	// Site is the value of SiteLabel of the nodes that this controller works on. Empty means all
@@ -158,6 +161,8 @@ type Controller struct {
 	powerCycles, powerOns *PowerWindow
 	// cycleSlots limits how many nodes wait for powerCycles or are in their power cycle.
 	cycleSlots *semaphore.Weighted
+	// outletTurn lets one node at a time wait for the machine of an unproven outlet.
+	outletTurn *semaphore.Weighted
 	dhcp       dhcpActivity
 	// silentTFTP is the latest transfer that timed out at an address of no known node.
 	silentTFTP atomic.Pointer[tftp.Transfer]
@@ -180,6 +185,8 @@ type Controller struct {
 	inventory Inventory
 	running   map[string]*run  // the runs that have not ended, by cluster
 	nodes     map[string]*node // the nodes of these runs, by cluster/name
+	// switched are those of these nodes that a power driver may switch.
+	switched []*node
 	// sources are the nodes of the runs by the address that they last used.
 	sources map[netip.Addr]*node
 	// boots are the last noted boots, by cluster/name.
@@ -206,6 +213,7 @@ func New(opts Options) (*Controller, error) {
 		powerCycles: NewPowerWindow(opts.Power),
 		powerOns:    NewPowerWindow(opts.Power.steady()),
 		cycleSlots:  semaphore.NewWeighted(int64(max(minCycleSlots, 4*opts.Power.Parallel))),
+		outletTurn:  semaphore.NewWeighted(1),
 		moves:       allowedMoves(),
 		saveRecord:  opts.Store.Record,
 		connectAPI:  bootstrap.Connect,

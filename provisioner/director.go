@@ -33,6 +33,9 @@ func (c *Controller) direct(r httpboot.Request) httpboot.Answer {
 	case identity.Nobody:
 		return local("", verdict.Reason)
 	}
+	if !r.Head {
+		c.noteRequest(verdict.Name)
+	}
 	n := c.lookup(verdict.Name)
 	if n == nil && c.interrupted(verdict.Name, r) {
 		return httpboot.Answer{Kind: httpboot.Wait, Node: verdict.Name, Reason: "the run that booted it was interrupted, and may continue soon"}
@@ -61,7 +64,7 @@ func (c *Controller) interrupted(id string, r httpboot.Request) bool {
 	}
 	cluster, name, _ := strings.Cut(id, "/")
 	record, found, err := c.opts.Store.Node(cluster, name)
-	booting := State(record.State).InFlight() || State(record.State) == Armed && step(record.Step) == stepPoweringOn || AsksPerson(record)
+	booting := State(record.State).InFlight() || State(record.State) == Armed && step(record.Step) == stepPoweringOn || awaitsCaller(record)
 	if err != nil || !found || !booting {
 		return false
 	}
@@ -81,7 +84,7 @@ func (n *node) direct(r httpboot.Request) httpboot.Answer {
 	case n.armed() && n.manual && stages[n.observed().stage].rank >= stages[stageInitramfs].rank:
 		return local(id, "its install script was already served") // without a BMC, the network may come first at every boot
 	case n.armed():
-	case AsksPerson(record):
+	case awaitsCaller(record):
 		n.noteCaller(r)
 		return httpboot.Answer{Kind: httpboot.Wait, Node: id, Reason: "it is being checked again before it gets its install script"}
 	case settled(State(record.State)):
@@ -140,7 +143,7 @@ func (n *node) armed() bool {
 // be theirs.
 func (c *Controller) noteConflict(verdict identity.Verdict) {
 	for _, name := range verdict.Names {
-		if n := c.lookup(name); n != nil && (n.armed() || AsksPerson(n.snapshot())) {
+		if n := c.lookup(name); n != nil && (n.armed() || awaitsCaller(n.snapshot())) {
 			n.refuse(verdict.Reason)
 		}
 	}

@@ -20,6 +20,7 @@ const (
 	CauseArguments         Cause = "kernel arguments"              // the inventory's values do not form a valid command line; `provision inventory validate` says why
 	CauseNoBMC             Cause = "no BMC"                        // the node has no `bmc.address`, and a daemon started the run automatically, or the node boots a signed image or virtual media
 	CauseNotSwitchedOn     Cause = "not switched on"               // the node has no BMC, and its machine did not request its script while the run waited
+	CausePowerDriver       Cause = "power driver"                  // a command of the node's power driver failed, timed out or had no effect
 	CauseBMCUnreachable    Cause = "BMC unreachable"               // there is no TCP, TLS, Redfish or IPMI at the address; `provision doctor` says which. A firewall or `bmc.caFile` can be the reason, and old BMCs need `bmc.legacyTLS`
 	CauseBMCAuth           Cause = "BMC authentication"            // the BMC rejected the credentials
 	CauseBMCNoPassword     Cause = "no BMC password"               // the variable is not set, or the file or program returns no password
@@ -72,6 +73,7 @@ var hints = map[Cause]string{
 	CauseArguments:         "fix kernelArgs, ip, netmask, gateway, interface and vlan of the node in the inventory",
 	CauseNoBMC:             "give the node a bmc.address in the inventory",
 	CauseNotSwitchedOn:     "retry, power the machine on, and select network boot in its boot menu; if it did boot from the network, `provision status --unknown` shows the values that it reported",
+	CausePowerDriver:       "check powerDrivers in provision.yaml and the device, then retry",
 	CauseBMCUnreachable:    "check bmc.address, the network to the BMC, and that the BMC has power",
 	CauseBMCAuth:           "check bmc.username and the password in bmc.passwordEnv or bmc.passwordFile; only one attempt was made, so that the account is not locked",
 	CauseBMCNoPassword:     "no BMC was contacted; a daemon needs the variable in its own environment",

@@ -28,7 +28,7 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	}
 	p.host, p.Vendor, p.Model, p.Power, p.Facts = m.Host, m.BMC.Vendor, m.BMC.Model, string(m.BMC.PowerState), m.BMC.Facts
 	p.installedBy, p.role, p.volumes, p.empty = m.Known.Installed(), m.Role, m.Volumes, m.System == observation.Maintenance
-	p.Manual, p.observed = m.Manual(), time.Now()
+	p.Manual, p.proof, p.observed = m.Manual(), m.Known.Outlet, time.Now()
 	if m.RunsConfig() {
 		p.configured = m
 	}
@@ -40,7 +40,7 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	}
 	p.Was = m.Known.Was()
 	if p = c.judgeMachine(ctx, p, m, request, unfinished); p.Manual {
-		p = judgeManual(p, m, request)
+		p = c.judgeManual(p, m, request)
 	}
 	if p = c.judgeData(ctx, c.judgeConfig(ctx, p, m), m, request, unfinished); p.Was != "" {
 		p.Reason = "was " + p.Was + "; " + p.Reason

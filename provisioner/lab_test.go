@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/outlet"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/reinstall"
@@ -33,6 +34,8 @@ type lab struct {
 	onRecord func(write func() error, r store.Node) error
 	// guards returns those for the controller of an epoch. It may be nil.
 	guards func(state *store.Store, epoch int) reinstall.Source
+	// outlets returns the power drivers for the controller of an epoch. It may be nil.
+	outlets func(epoch int) *outlet.Set
 
 	mu     sync.Mutex
 	state  *store.Store
@@ -96,8 +99,12 @@ func (l *lab) controllerOver(state *store.Store) *Controller {
 	if l.guards != nil {
 		first.Guards = l.guards(state, epoch)
 	}
+	var outlets *outlet.Set
+	if l.outlets != nil {
+		outlets = l.outlets(epoch)
+	}
 	made, err := New(Options{
-		Inventory: first, Dial: l.w.dialer(epoch), Prober: l.w, Store: state, Site: l.site,
+		Inventory: first, Dial: l.w.dialer(epoch), Prober: l.w, Store: state, Site: l.site, Outlets: outlets,
 		Power: l.power, Budgets: l.budgets, PollInterval: 5 * time.Second, Leases: l.w.leases,
 		OnEvent: func(e store.Event) {
 			if _, now := l.w.controller(); now == epoch {

@@ -39,11 +39,13 @@ func moves() []move {
 		{Identified, "it may be power cycled", "set the one-time network boot and read it back", Armed},
 		{Identified, "its BMC accepts the one-time boot only while the machine is off", "leave that to the power cycle", Armed},
 		{Identified, "it has no BMC", "ask an operator to power it on", Armed},
+		{Identified, "its power driver may switch its outlet", "count the attempt", Armed},
 
 		{Armed, "it is a control plane that must be wiped, and etcd keeps its quorum without it", "let another control plane remove it from etcd", Armed},
 		{Armed, "it is in service, and this process has not run its hooks or drained it", "clear the one-time boot, and start over", Pending},
 		{Armed, "it may still be power cycled", "power off, arm again and power on, each as a step", Armed},
 		{Armed, "the BMC accepted the power-on", "log out of the BMC", PowerCycled},
+		{Armed, "an interrupted run may not have switched its outlet", "start over", Pending},
 		{Armed, "it has no BMC, requests its script, and may still be installed", "record that this machine gets the script", PowerCycled},
 		{Armed, "it has no BMC, and an operator has booted it into maintenance", "confirm the node", Maintenance},
 

@@ -53,6 +53,8 @@ type node struct {
 	mu     sync.Mutex
 	record store.Node
 	seen   requests
+	// heard means that its machine has asked for a script in this run.
+	heard bool
 	// token is needed to fetch the machine config at the next boot. It is empty if the node does not
 	// fetch its config.
 	token string
@@ -83,6 +85,7 @@ type node struct {
 	resumeStep step
 	// lastObstacle says why the node did not go on when it was last asked.
 	lastObstacle string
+	outlet       switched
 	guards       guarded
 	silence      silence
 	recording    recording
@@ -107,6 +110,9 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 	}
 	if p.Action != ActionHold && p.Action != ActionFail { // nothing was learnt about nodes that are left alone
 		n.machineRecord = n.machine.Adopt(p.Facts, time.Now())
+	}
+	if p.outlet != nil {
+		n.outlet = switched{Outlet: p.outlet, mayCut: p.Outlet.Cuts}
 	}
 	if p.empty {
 		n.volumes = p.volumes
@@ -211,6 +217,7 @@ func (n *node) live(ctx context.Context) error {
 	defer n.run.trial.leave(n)
 	defer n.freeCycleSlot()
 	defer n.endEtcdTurn()
+	defer n.endOutletTurn()
 	defer n.releaseBootstrap(ctx)
 	defer n.closeBMC(ctx)
 	defer n.stopRecording()

@@ -42,6 +42,11 @@ func (n *node) observe(ctx context.Context, t observation.Target) (*observation.
 	if err == nil {
 		m.Known.Hold, err = n.machine.Held(n.c.opts.Store)
 	}
+	if err == nil && n.outlet.Outlet != nil {
+		var outlets []store.Outlet
+		outlets, err = n.c.opts.Store.Outlets()
+		m.Known.Outlet = n.machine.OutletAmong(outlets)
+	}
 	if err != nil && ctx.Err() == nil {
 		return nil, &lifecycle.StoreError{Err: err}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/provisioner/internal/power"
 	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -70,8 +71,10 @@ type PlanNode struct {
 	// the one of these that is tried before the others.
 	MayBeInUse bool `json:"mayBeInUse,omitempty"`
 	First      bool `json:"first,omitempty"`
-	// Manual means that the node has no BMC. To install it, the run asks a person to switch it on.
+	// Manual means that the node has no BMC. To install it, the run asks a person to switch it on, unless it has an Outlet.
 	Manual bool `json:"manual,omitempty"`
+	// Outlet is nil unless a power driver would switch the machine.
+	Outlet *PlanOutlet `json:"outlet,omitempty"`
 	// Destroys names each disk and volume that the run would wipe, as far as it can be known (I16).
 	Destroys []string `json:"destroys,omitempty"`
 	// DataWipe has the data disks among them. It is nil if the run keeps them.
@@ -120,6 +123,9 @@ type PlanNode struct {
 	lastCause Cause
 	// turn is its place in the trial.
 	turn int
+	// outlet is that of Outlet, and proof the one that has been shown to feed the machine. Both may be nil.
+	outlet *power.Outlet
+	proof  *store.Outlet
 }
 
 // installation identifies the installation that runs on the machine, or is empty.
@@ -165,6 +171,9 @@ func (p Plan) Digest() string {
 		_, _ = fmt.Fprintf(sum, "%t %q %q\n", n.MayBeInUse, n.Destroys, n.installation())
 		if n.DataWipe != nil {
 			_, _ = fmt.Fprintf(sum, "%#v\n", *n.DataWipe)
+		}
+		if n.Outlet != nil {
+			_, _ = fmt.Fprintf(sum, "%q %t\n", n.Outlet.Name, n.Outlet.Cuts)
 		}
 	}
 	_, _ = fmt.Fprintf(sum, "%q %q %q %q %t %q\n", p.Resumes, p.request.MaxFailures, p.request.accepted(), p.granted, p.request.AllAtOnce, p.request.WipeVolumes)

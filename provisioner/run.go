@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -132,6 +133,9 @@ func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
 		return Summary{}, err
 	}
 	defer c.unregister(nodes)
+	if err := c.reviewOutlets(ctx, plan); err != nil {
+		return Summary{}, err
+	}
 	if err := c.recordCluster(&plan); err != nil {
 		return Summary{}, err
 	}
@@ -318,6 +322,9 @@ func (c *Controller) register(nodes ...*node) error {
 	}
 	for _, n := range nodes {
 		c.nodes[n.ID()] = n
+		if n.outlet.Outlet != nil {
+			c.switched = append(c.switched, n)
+		}
 	}
 	return nil
 }
@@ -330,6 +337,7 @@ func (c *Controller) unregister(nodes []*node) {
 			delete(c.nodes, n.ID())
 		}
 	}
+	c.switched = slices.DeleteFunc(c.switched, func(n *node) bool { return c.nodes[n.ID()] != n })
 	for source, n := range c.sources {
 		if c.nodes[n.ID()] != n {
 			delete(c.sources, source)

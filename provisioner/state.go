@@ -32,6 +32,8 @@ const (
 	stepPoweringOn  step = "powering-on"
 	// In Armed: the machine has no BMC, and a person is asked to switch it on.
 	stepAsking step = "waiting-for-person"
+	// In Armed: the machine has no BMC, and its power driver switches it on.
+	stepSwitching step = "switching-outlet"
 	// In Maintenance: the machine config is being sent.
 	stepApplying step = "applying"
 	// In Configured: the node may have taken its machine config, or not.

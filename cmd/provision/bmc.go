@@ -38,7 +38,10 @@ func bmcCommand(a *app) *cobra.Command {
 		Long: `bmc connects over Redfish or IPMI to the BMCs of nodes (--node, --cluster, --selector) or to any BMC
 (--address). Before it changes a node, it checks that the BMC belongs to that node and
 to no other. A machine on hold (` + "`provision hold`" + `) is only changed after interactive
-confirmation. With --yes, the change is refused.` + exitOfBMC,
+confirmation. With --yes, the change is refused.
+
+The power commands also work for a node with a power driver. Cutting an outlet that has not
+been shown to feed the node's machine needs interactive confirmation too.` + exitOfBMC,
 		Example: `  provision bmc info node-01
   provision bmc info --address https://10.99.0.11 --username admin --password-env BMC_PASSWORD --insecure -o json
   provision bmc power cycle --cluster k8s-prod --node 'node-[01-04]'`,

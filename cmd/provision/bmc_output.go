@@ -30,7 +30,7 @@ func (c *bmcCommands) printResults(r *bmcRun) error {
 	heading := []string{"NODE", "BMC", "RESULT"}
 	rows := make([][]string, 0, len(r.Machines))
 	for _, m := range r.Machines {
-		rows = append(rows, []string{orDash(m.Result.Node), m.Result.Address, orDash(m.Result.Outcome)})
+		rows = append(rows, []string{orDash(m.Result.Node), cmp.Or(m.Result.Outlet, m.Result.Address), orDash(m.Result.Outcome)})
 	}
 	// A column is left out if no BMC has a value for it.
 	addColumn := func(name string, value func(outofband.Result) string) {

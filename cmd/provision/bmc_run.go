@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,7 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	r := &bmcRun{outofband.New(job, targets), s.asJSON}
 	o := outofband.Options{
 		Inventory: nodes, Configs: machineconfig.Source{Inventory: s.config.Inventory}, Known: s.knownMachines, BMCs: c.bmcs, Password: c.password, Log: s.log,
+		Outlets:   s.config.PowerDrivers.Open(),
 		Power:     provisioner.Power{Parallel: s.config.Power.Parallel, Window: s.config.Power.Window},
 		Meanwhile: func(work func()) { c.meanwhile(func() string { return waitingText(r.Waiting()) }, work) },
 	}
@@ -121,10 +123,13 @@ func describe(m *outofband.Machine) []string {
 	}
 	name := m.Name()
 	if !m.AdHoc() {
-		name += " at " + m.BMC.Address
+		name += " at " + cmp.Or(m.Result.Outlet, m.BMC.Address)
 	}
-	name += fmt.Sprintf(" (%s, now %s)", strings.TrimPrefix(words, ", "), id.PowerState)
+	name += " (" + strings.TrimPrefix(words+", now "+string(id.PowerState), ", ") + ")"
 	lines := []string{name}
+	if m.Unproven {
+		lines = append(lines, "  UNPROVEN: this outlet may feed another machine; check the cabling")
+	}
 	if m.Runs != "" {
 		lines = append(lines, "  runs "+m.Runs)
 	}

@@ -186,6 +186,7 @@ func detailRows(d web.NodeDetail) [][]string {
 		{"Run:", r.Run},
 		{"Address:", reported(r.Address, listed.IP)},
 		{"BMC:", listed.BMC},
+		{"Outlet:", listed.Outlet},
 		{"Machine:", strings.TrimSpace(r.Vendor + " " + r.Model)},
 		{"Serial:", cmp.Or(r.Facts.Serial, listed.Facts.Serial)},
 		{"Board serial:", cmp.Or(r.Facts.BoardSerial, listed.Facts.BoardSerial)},

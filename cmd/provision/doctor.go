@@ -168,7 +168,7 @@ func (s *session) checkInventory(o *doctor.Options) (_ []doctor.Finding, cluster
 		o.Images = host.Images(toInstall(nodes))
 		configs = s.examineConfigs(toInstall(nodes))
 	}
-	return slices.Concat([]doctor.Finding{finding}, configs, s.examineRanges(tree.Nodes, nodes), examineSecrets(secrets)), clusters
+	return slices.Concat([]doctor.Finding{finding}, configs, s.examineRanges(tree.Nodes, nodes), examineSecrets(secrets), examineDrivers(c.PowerDrivers)), clusters
 }
 
 // checkBackupStorage ends at the first problem, because the clusters share the storage.

@@ -32,7 +32,7 @@ func (s *session) hostOptions(state *store.Store) (host.Options, error) {
 			Config: c.Upgrade, Factory: c.Assets.Factory, Releases: filepath.Join(c.Assets.Cache, "versions.json"), Holder: controllerName(c),
 			FactoryClient: c.Assets.Client(), Backup: c.Backups(), SettingsFile: settings.Absolute(s.configFile()),
 		},
-		BMCs: s.bmcs, Password: s.password, Log: s.log,
+		BMCs: s.bmcs, Outlets: c.PowerDrivers.Open(), Password: s.password, Log: s.log,
 	}, nil
 }
 

@@ -30,6 +30,9 @@ func (a *app) readInventory(c settings.File) (*inventory.Tree, inventory.Finding
 	}
 	r, err := heard(a, func() (r read) {
 		r.tree, r.findings, r.err = inventory.Load(c.Inventory)
+		if r.err == nil {
+			r.findings = append(r.findings, c.PowerDrivers.CheckNodes(r.tree.Nodes)...)
+		}
 		return r
 	})
 	if r.err != nil {

@@ -18,7 +18,7 @@ import (
 func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	cycled, installed := s.affected(plan)
 	cleaned := withDataWipe(plan)
-	machines := len(cycled) + len(installed) + len(byHand(plan)) + len(cleaned)
+	machines := len(cycled) + len(installed) + len(byHand(plan)) + len(byDriver(plan)) + len(cleaned)
 	steps := len(stepLines(plan, provisioner.StepRun))
 	bootstraps := plan.Etcd != nil && (plan.Etcd.DataLoss || s.terminal) // scripts finish new clusters without --yes
 	if machines+steps == 0 && !bootstraps || s.flags.yes {
@@ -84,7 +84,7 @@ func (s *session) affected(plan provisioner.Plan) (cycled []string, installed []
 	for _, n := range plan.Nodes {
 		dataDisks := len(cmp.Or(n.DataWipe, &store.DataWipe{}).Disks) // their wipe needs no power cycle
 		install := n.Action == provisioner.ActionInstall || n.Action == provisioner.ActionResume && len(n.Destroys) > dataDisks
-		if install && !n.Manual {
+		if install && (!n.Manual || n.Outlet != nil && n.Outlet.Cuts) {
 			name := n.Node
 			if n.Was != "" {
 				name += " (was " + n.Was + ")"

@@ -19,6 +19,7 @@ func risksOf(p provisioner.Plan) []risk {
 	all := append([]risk{
 		{"These machines are powered on, Talos does not respond, and they MAY BE IN USE", maybeInUse(p)},
 		{"These machines have NO BMC, so they must be POWERED ON MANUALLY", byHand(p)},
+		{"These machines have NO BMC, and a POWER DRIVER switches them", byDriver(p)},
 		{"This will be LOST", byNodes(p, func(n provisioner.PlanNode) []string { return n.Destroys })},
 		{"Warnings", byNodes(p, func(n provisioner.PlanNode) []string { return n.Warnings })},
 		{"An EMPTY etcd will be BOOTSTRAPPED", etcdLines(p)},
@@ -57,11 +58,24 @@ func maybeInUse(p provisioner.Plan) []string {
 	return lines
 }
 
+// byDriver returns what the run does with the outlets of the machines that are to boot from the network.
+func byDriver(p provisioner.Plan) []string {
+	return byNodes(p, func(n provisioner.PlanNode) []string {
+		switch {
+		case n.Outlet == nil || n.Action != provisioner.ActionInstall:
+			return nil
+		case n.Outlet.Cuts:
+			return []string{"power is CUT and restored, because the outlet is proven; it is unknown whether the machine is in use"}
+		}
+		return []string{"powered on; an unproven outlet that is already on is not cut, and the run then waits for you"}
+	})
+}
+
 // byHand returns what to know about the machines without a BMC that are to boot from the network.
 func byHand(p provisioner.Plan) []string {
 	var names []string
 	for _, n := range p.Nodes {
-		if n.Manual && n.Action == provisioner.ActionInstall {
+		if n.Manual && n.Outlet == nil && n.Action == provisioner.ActionInstall {
 			names = append(names, n.Node)
 		}
 	}

@@ -94,7 +94,7 @@ func (d *daemonSetup) trial(ctx context.Context) (*source.Refusal, error) {
 	defer func() { _ = os.RemoveAll(dir) }()
 	judged := d.git
 	judged.Allow = d.allowedIn(settings.Absolute("."))
-	check := inventoryCheck(c.Serve, func() (settings.Git, reach.Remedy) { return judged, reach.Remedy{File: d.flags.out} }, d.log)
+	check := inventoryCheck(&c, func() (settings.Git, reach.Remedy) { return judged, reach.Remedy{File: d.flags.out} }, d.log)
 	src, err := newGitSource(c.Serve.Git, dir, source.Options{Log: d.log, Check: func(folder string, nodes []inventory.Node) inventory.Findings {
 		findings := check(folder, nodes)
 		for i := range findings { // the checkout is gone when a person reads them

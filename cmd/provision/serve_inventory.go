@@ -29,7 +29,7 @@ type followed struct {
 func (f *followed) open(ctx context.Context, d *daemon.Daemon) (err error) {
 	c, log := &f.session.config, f.session.log
 	f.git.Store(new(c.Serve.Git))
-	options := source.Options{OnRefusal: d.Refuse, Log: log, Check: inventoryCheck(c.Serve, f.readAllowlist, log)}
+	options := source.Options{OnRefusal: d.Refuse, Log: log, Check: inventoryCheck(c, f.readAllowlist, log)}
 	options.OnGeneration = func(g source.Generation) {
 		d.Apply(g)
 		f.settings.drift(source.Status{Good: g}) // it logs a difference
@@ -83,14 +83,15 @@ func (f *followed) readAllowlist() (settings.Git, reach.Remedy) {
 }
 
 // inventoryCheck returns what a daemon checks beyond the node files.
-func inventoryCheck(c settings.Serve, allowlist func() (settings.Git, reach.Remedy), log *slog.Logger) func(string, []inventory.Node) inventory.Findings {
-	configs := &machineconfig.Reviewer{Log: log, InstallsOnly: !c.AutoConfigure}
+func inventoryCheck(c *settings.File, allowlist func() (settings.Git, reach.Remedy), log *slog.Logger) func(string, []inventory.Node) inventory.Findings {
+	configs := &machineconfig.Reviewer{Log: log, InstallsOnly: !c.Serve.AutoConfigure}
 	return func(folder string, nodes []inventory.Node) inventory.Findings {
 		git, remedy := allowlist()
 		if refused := checkReach(git, remedy, folder, nodes); len(refused) > 0 {
 			return refused // the other checks would read the files
 		}
-		return slices.Concat(configs.Check(machineconfig.Source{Inventory: folder}, nodes), custom.CheckJobs(folder, nodes), checkStepFiles(folder, nodes))
+		return slices.Concat(configs.Check(machineconfig.Source{Inventory: folder}, nodes), custom.CheckJobs(folder, nodes), checkStepFiles(folder, nodes),
+			c.PowerDrivers.CheckNodes(nodes))
 	}
 }
 

@@ -29,6 +29,7 @@ func inventoryNode(n inventory.Node) web.InventoryNode {
 	return web.InventoryNode{
 		Cluster: n.Cluster, Node: n.Name, File: n.File, Install: n.Install, IP: n.IP, BMC: n.BMC.Address, TalosVersion: n.TalosVersion,
 		KubernetesVersion: n.KubernetesVersion, SchematicID: n.SchematicID, Arch: n.Arch, SecureBoot: n.SecureBoot, Labels: n.Labels, Facts: n.Facts(),
+		Outlet: n.Power.Key(),
 	}
 }
 

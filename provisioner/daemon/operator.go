@@ -30,6 +30,9 @@ func (d *Daemon) Holds(context.Context) ([]store.Hold, error) {
 	return d.opts.Store.Holds()
 }
 
+// Outlets returns what is known about the outlets of power drivers.
+func (d *Daemon) Outlets(context.Context) ([]store.Outlet, error) { return d.opts.Store.Outlets() }
+
 // Hold keeps the program off a node's machine until Release. An active run stops before it touches the
 // power again.
 func (d *Daemon) Hold(_ context.Context, h store.Hold) error {

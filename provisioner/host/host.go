@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/outlet"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"
@@ -58,6 +59,8 @@ type Options struct {
 	// BMCs has one session for each BMC, and Password fetches the password of an account.
 	BMCs     *bmc.Pool
 	Password func(context.Context, inventory.BMC) (string, error)
+	// Outlets has the power drivers. It may be nil.
+	Outlets *outlet.Set
 
 	// Metrics counts what happens. It may be nil.
 	Metrics *metrics.Set
@@ -130,7 +133,7 @@ func (h *Host) Controller(i provisioner.Inventory, onEvent func(store.Event)) (*
 	o := h.opts
 	return provisioner.New(provisioner.Options{
 		Inventory: i, Site: o.Site, Store: o.Store, Delivery: o.Delivery, Power: o.Power, Budgets: o.Budgets, BootURL: bootURL,
-		Dial: h.dial, Prober: talos.Prober{}, Leases: h.leases(), OnEvent: o.Metrics.Events(onEvent), Log: o.Log,
+		Dial: h.dial, Outlets: o.Outlets, Prober: talos.Prober{}, Leases: h.leases(), OnEvent: o.Metrics.Events(onEvent), Log: o.Log,
 	})
 }
 

@@ -32,7 +32,14 @@ func (b *Batch) admit(ctx context.Context) error {
 		// If the state is broken, a person can still confirm a machine. If only rights are missing, the
 		// person can find out instead.
 		m.consent.Held = b.opts.Confirm != nil && (m.Hold != nil || m.HoldUnknown != nil && !errors.Is(m.HoldUnknown, fs.ErrPermission))
-		if refusal, refused := errors.AsType[preflight.Refusal](power.MaySwitchOff(m.node())); m.check(b.Job) && refused && b.Job.switchesOff {
+		var against error
+		switch {
+		case m.outlet != nil:
+			against = b.admitOutlet(m)
+		case b.Job.switchesOff:
+			against = power.MaySwitchOff(m.node())
+		}
+		if refusal, refused := errors.AsType[preflight.Refusal](against); m.check(b.Job) && refused {
 			m.refuse(refusal.Text, refusal.Hint)
 		}
 	}
@@ -79,7 +86,11 @@ func (b *Batch) recheck(ctx context.Context, m *Machine) (allowed bool, err erro
 func (b *Batch) observe(ctx context.Context, some ...*Machine) error {
 	targets := make([]observation.Target, 0, len(some))
 	for _, m := range some {
-		targets = append(targets, observation.Target{Node: m.node(), BMC: m.session.Identified})
+		target := observation.Target{Node: m.node()}
+		if m.session != nil {
+			target.BMC = m.session.Identified
+		}
+		targets = append(targets, target)
 	}
 	observer, stateErr := b.currentObserver(ctx)
 	observed, err := observer.Observe(ctx, targets...)

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/outlet"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/host"
@@ -41,7 +42,8 @@ type Options struct {
 
 	BMCs     *bmc.Pool
 	Password func(context.Context, inventory.BMC) (string, error)
-	Trace    io.Writer // may be nil
+	Outlets  *outlet.Set // may be nil
+	Trace    io.Writer   // may be nil
 	Log      *slog.Logger
 }
 
@@ -72,7 +74,7 @@ func New(job Job, targets []Target) *Batch {
 	b := &Batch{Job: job}
 	for _, t := range targets {
 		b.Machines = append(b.Machines, &Machine{Target: t, Result: Result{
-			Cluster: t.Node.Cluster, Node: t.Node.Name, Address: t.BMC.Address, Action: job.Action,
+			Cluster: t.Node.Cluster, Node: t.Node.Name, Address: t.BMC.Address, Outlet: t.Node.Power.Key(), Action: job.Action,
 		}})
 	}
 	return b
@@ -83,6 +85,9 @@ func New(job Job, targets []Target) *Batch {
 func (b *Batch) Run(ctx context.Context, o Options) error {
 	b.opts, b.fleet = o, observation.NewFleet(o.Inventory)
 	b.each(ctx, func(ctx context.Context, m *Machine) error {
+		if m.Result.Outlet != "" {
+			return b.openOutlet(ctx, m)
+		}
 		if b.Job.change != nil {
 			return b.open(ctx, m)
 		}
@@ -125,6 +130,9 @@ func (b *Batch) change(ctx context.Context) error {
 		}
 		if allowed, err := b.recheck(ctx, m); !allowed {
 			return err
+		}
+		if m.outlet != nil {
+			return b.switchOutlet(ctx, m)
 		}
 		return b.Job.change(ctx, m)
 	})

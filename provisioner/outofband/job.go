@@ -28,6 +28,10 @@ type Job struct {
 	keepsPower bool
 	// switchesOff is true if the job cannot be done by a restart.
 	switchesOff bool
+	// forOutlets is true if a power driver can do the job, and cuts if it must switch off for that.
+	forOutlets, cuts bool
+	// grace is how long the operating system may take to shut down.
+	grace time.Duration
 	// powersOn reports whether the job switches a machine on, which must wait for the power window (I10). It
 	// may be nil.
 	powersOn func(*Machine) bool
@@ -68,7 +72,7 @@ func Consoles() Job {
 
 // PowerStatus reads whether machines are on.
 func PowerStatus() Job {
-	return Job{Action: "power status", read: func(ctx context.Context, m *Machine) (err error) {
+	return Job{Action: "power status", forOutlets: true, read: func(ctx context.Context, m *Machine) (err error) {
 		m.Result.PowerState, err = m.client.PowerState(ctx)
 		return err
 	}}
@@ -77,7 +81,7 @@ func PowerStatus() Job {
 // PowerOn switches on the machines that are off.
 func PowerOn() Job {
 	return Job{
-		Action: "power on", WillBe: "POWERED ON",
+		Action: "power on", WillBe: "POWERED ON", forOutlets: true,
 		powersOn: func(m *Machine) bool { return m.Identity.PowerState != bmc.On },
 		change:   func(ctx context.Context, m *Machine) error { return m.setPower(bmc.On, m.session.PowerOn(ctx)) },
 	}
@@ -85,7 +89,7 @@ func PowerOn() Job {
 
 // PowerOff switches machines off. Their operating system has the time grace to shut down.
 func PowerOff(grace time.Duration) Job {
-	return Job{Action: "power off", WillBe: "POWERED OFF", switchesOff: true, change: func(ctx context.Context, m *Machine) error {
+	return Job{Action: "power off", WillBe: "POWERED OFF", forOutlets: true, cuts: true, grace: grace, switchesOff: true, change: func(ctx context.Context, m *Machine) error {
 		return m.setPower(bmc.Off, m.session.ShutDown(ctx, m.permit, grace))
 	}}
 }
@@ -93,7 +97,8 @@ func PowerOff(grace time.Duration) Job {
 // PowerCycle switches machines off like PowerOff, and on again.
 func PowerCycle(grace time.Duration) Job {
 	return Job{
-		Action: "power cycle", WillBe: "POWER CYCLED", switchesOff: grace > 0, powersOn: func(*Machine) bool { return true },
+		Action: "power cycle", WillBe: "POWER CYCLED", forOutlets: true, cuts: true, grace: grace,
+		switchesOff: grace > 0, powersOn: func(*Machine) bool { return true },
 		change: func(ctx context.Context, m *Machine) error {
 			return m.setPower(bmc.On, m.session.PowerCycle(ctx, m.permit, grace))
 		},

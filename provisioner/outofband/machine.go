@@ -65,12 +65,15 @@ type Machine struct {
 	HoldUnknown error
 	// Runs says which Talos was found on the machine before a change. It is empty if none was.
 	Runs string
+	// Unproven means that the job cuts an outlet that has not been shown to feed the machine.
+	Unproven bool
 	// Consoles and URL are set by the job Consoles. URL is that of the BMC.
 	Consoles []bmc.Console
 	URL      *url.URL
 	Result   Result
 
-	client *bmc.Client // nil if there is no session
+	client *bmc.Client   // nil if there is no session
+	outlet *power.Outlet // nil without a power driver
 	// The other fields are for jobs with a change.
 	session  *power.Session
 	observed *observation.Machine
@@ -100,6 +103,7 @@ type Result struct {
 	Cluster    string            `json:"cluster,omitempty"`
 	Node       string            `json:"node,omitempty"`
 	Address    string            `json:"address"`
+	Outlet     string            `json:"outlet,omitempty"` // the power driver with its parameters, in place of an address
 	Action     string            `json:"action"`
 	Outcome    string            `json:"result"` // empty if the command was interrupted first
 	PowerState bmc.PowerState    `json:"powerState,omitempty"`

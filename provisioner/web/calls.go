@@ -126,8 +126,12 @@ func (c *Client) Machines(ctx context.Context) (*machines.Known, error) {
 	if err != nil {
 		return nil, err
 	}
+	outlets, err := c.Outlets(ctx)
+	if err != nil {
+		return nil, err
+	}
 	records, err := c.Nodes(ctx, "")
-	return machines.Told(records, holds).WithStale(pending.staleMembers()), err
+	return machines.Told(records, holds).WithStale(pending.staleMembers()).WithOutlets(outlets), err
 }
 
 // Hold puts a node on hold. The daemon records who did it.

@@ -119,6 +119,7 @@ var bodies = map[string]struct{ request, answer any }{
 	"GET /api/v1/clusters/{cluster}/commit-plan":       {nil, web.CommitPlan{}},
 	"GET /api/v1/pending-keys":                         {nil, pending.Book{}},
 	"GET /api/v1/restores":                             {nil, []web.RestoreInfo{}},
+	"GET /api/v1/outlets":                              {nil, []store.Outlet{}},
 	"GET /api/v1/restores/pending":                     {nil, web.PendingRestores{}},
 	"POST /api/v1/restores/plans":                      {web.RestoreRequest{}, web.RestorePlan{}},
 	"POST /api/v1/restores":                            {web.RestoreRequest{}, web.RestoreInfo{}},

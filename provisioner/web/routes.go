@@ -86,6 +86,9 @@ func nodeRoutes() []route {
 		method: "GET", path: Prefix + "/holds", role: roleRead, handler: reads(Controller.Holds),
 		id: "holds", summary: "The nodes on hold.", result: "The holds.",
 	}, {
+		method: "GET", path: Prefix + "/outlets", role: roleRead, handler: returns((*Server).outlets),
+		id: "outlets", summary: "The outlets of power drivers that have been shown to feed a machine, or that a run has just switched on.", result: "The outlets.",
+	}, {
 		method: "POST", path: Prefix + "/nodes/{cluster}/{node}/hold", role: roleAdmin, handler: accepts((*Server).hold),
 		id: "hold", summary: "Put a node on hold.", result: "The stored hold.",
 	}, {

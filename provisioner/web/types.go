@@ -180,7 +180,8 @@ type InventoryNode struct {
 	File         string `json:"file"`
 	Install      bool   `json:"install"`
 	IP           string `json:"ip,omitempty"`
-	BMC          string `json:"bmc,omitempty"` // address
+	BMC          string `json:"bmc,omitempty"`    // address
+	Outlet       string `json:"outlet,omitempty"` // the power driver with its parameters
 	TalosVersion string `json:"talosVersion,omitempty"`
 	SchematicID  string `json:"schematicID,omitempty"`
 	// KubernetesVersion and TalosVersion are what the node should run.

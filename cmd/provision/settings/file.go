@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/talos-provision/provision/internal/outlet"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -40,15 +41,17 @@ type File struct {
 	HTTP    HTTP    `yaml:"http"`
 	// IPXEDir is the directory with the iPXE binaries. If it is not set, those in `ipxe` next to this file are preferred.
 	// `PROVISION_IPXE_DIR` overrides it.
-	IPXEDir string               `yaml:"ipxeDir"`
-	Assets  Assets               `yaml:"assets"`
-	Power   Power                `yaml:"power"`
-	Budgets Budgets              `yaml:"budgets"`
-	Talos   Talos                `yaml:"talos"`
-	Upgrade cluster.Config       `yaml:"upgrade"`
-	Backup  cluster.BackupConfig `yaml:"backup"`
-	Admin   Admin                `yaml:"admin"`
-	Serve   Serve                `yaml:"serve"`
+	IPXEDir string `yaml:"ipxeDir"`
+	Assets  Assets `yaml:"assets"`
+	Power   Power  `yaml:"power"`
+	// PowerDrivers switch machines that have no BMC.
+	PowerDrivers outlet.Drivers       `yaml:"powerDrivers"`
+	Budgets      Budgets              `yaml:"budgets"`
+	Talos        Talos                `yaml:"talos"`
+	Upgrade      cluster.Config       `yaml:"upgrade"`
+	Backup       cluster.BackupConfig `yaml:"backup"`
+	Admin        Admin                `yaml:"admin"`
+	Serve        Serve                `yaml:"serve"`
 	// Webhooks receive the events, from the daemon that leads the site.
 	Webhooks []Webhook `yaml:"webhooks"`
 	Client   Client    `yaml:"client"`
@@ -208,7 +211,7 @@ func (c *File) check() error {
 	if err := cmp.Or(c.TFTP.check(), c.HTTP.check(), c.Assets.check()); err != nil {
 		return err
 	}
-	if err := c.Power.check(); err != nil {
+	if err := cmp.Or(c.Power.check(), c.PowerDrivers.Check()); err != nil {
 		return err
 	}
 	if _, err := lifecycle.ParseShare(c.Budgets.MaxFailures); err != nil {

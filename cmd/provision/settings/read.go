@@ -163,6 +163,9 @@ func (r *configReader) parts(n *yaml.Node, t reflect.Type, key string) {
 	}
 }
 
+// programKey matches the key of the first word of a command.
+var programKey = regexp.MustCompile(`(\.program|^powerDrivers\[\d+\]\.\w+)\[0\]$`)
+
 // value checks a scalar.
 func (r *configReader) value(n *yaml.Node, t reflect.Type, key string) {
 	switch err := n.Decode(reflect.New(t).Interface()); {
@@ -176,7 +179,7 @@ func (r *configReader) value(n *yaml.Node, t reflect.Type, key string) {
 		if n.Value = r.beside(n.Value); r.absolute {
 			n.Value, n.Tag = Absolute(n.Value), "!!str"
 		}
-	case r.absolute && strings.HasSuffix(key, ".program[0]") && strings.Contains(n.Value, "/"):
+	case r.absolute && programKey.MatchString(key) && strings.Contains(n.Value, "/"):
 		n.Value = Absolute(n.Value)
 	}
 }

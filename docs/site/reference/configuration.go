@@ -43,6 +43,7 @@ var sections = []struct {
 	{"TFTP and HTTP", "network.md", []string{"tftp", "http"}},
 	{"Boot files", "assets.md", []string{"ipxeDir", "assets"}},
 	{"Power limits and timeouts", "troubleshooting.md", []string{"power", "budgets"}},
+	{"Power drivers", "howto/power-without-a-bmc.md", []string{"powerDrivers"}},
 	{"Machine config delivery", "clusters.md", []string{"talos"}},
 	{"Rollouts", "upgrades.md", []string{"upgrade"}},
 	{"Windows, checks and hooks", "upgrades.md", []string{"upgrade.windows", "upgrade.checks", "upgrade.hooks"}},

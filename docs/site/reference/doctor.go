@@ -37,6 +37,7 @@ func questions() map[string]string {
 		"ipxe":            "the required iPXE binaries are present and usable",
 		"machine configs": "the nodes' machine configs can be generated, as at the start of a run",
 		"ports":           "no other process is using the boot services' UDP or TCP ports",
+		"power driver":    "the programs of each power driver are installed",
 		"range":           "the DHCP ranges have enough free addresses for the nodes",
 		"rights":          "the current user has the privileges that a run needs",
 		"secrets":         "secret files are not readable by other users",

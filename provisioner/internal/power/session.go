@@ -1,4 +1,4 @@
-// Package power is the one place that opens the BMC of a node in order to change its machine. A session
+// Package power is the one place that opens the BMC or the outlet of a node in order to change its machine. A session
 // changes nothing unless the machine is the node's (I1), and arms it or switches it off only with a
 // permit for that machine (I15).
 package power

@@ -90,7 +90,7 @@ func conflict(r request) (text, hint string) {
 }
 
 func silentBMC(r request) (text, hint string) {
-	byPerson := r.Manual() && r.action&(Install|Reinstall) != 0
+	byPerson := r.Manual() && (r.action&(Install|Reinstall) != 0 || r.action&Manual != 0 && r.Node.Power.Driver != "")
 	return when(r.BMCErr != nil && !byPerson, "its BMC does not report its machine's identity: %v", r.BMCErr), "check the BMC address, network and credentials"
 }
 
