@@ -15,7 +15,7 @@ const (
 	mostWordsOfManual = 40_000
 )
 
-// generated is the folder of the pages that are made from the code. Nobody reads them whole.
+// generated is the folder of the pages for look-up, which are mostly made from the code. Nobody reads them whole.
 const generated = "docs/reference/"
 
 // upgradeSteps belongs to the changelog: it is read once, and only by those who run an earlier build.
