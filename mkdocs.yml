@@ -109,6 +109,7 @@ nav:
   - One VLAN per cluster: howto/vlan-per-cluster.md
   - Work in a team: howto/work-in-a-team.md
   - Air-gapped installation: howto/air-gapped.md
+  - Power without a BMC: howto/power-without-a-bmc.md
   - Secure Boot: howto/secure-boot.md
   - Rotate BMC passwords: howto/rotate-bmc-passwords.md
   - Upgrade Talos: howto/upgrade-talos.md
@@ -134,6 +135,8 @@ nav:
   - Rollout reasons and verdicts: reference/rollouts.md
   - Effects of config changes: reference/effects.md
   - Patches: reference/patches.md
+  - Power drivers: reference/power-drivers.md
+  - Console messages: reference/console-messages.md
   - Doctor checks: reference/doctor.md
   - Metrics: reference/metrics.md
   - Alerts: reference/alerts.md

@@ -69,6 +69,8 @@ seabios /usr/share/seabios/bios-256k.bin
 ipxe-qemu /usr/lib/ipxe/qemu/pxe-virtio.rom
 iproute2 ip
 nftables nft
+snmp snmpset
+wakeonlan wakeonlan
 sudo sudo
 gcc gcc
 libc6-dev /usr/include/stdlib.h

@@ -25,9 +25,9 @@ var foreignKeys = []string{
 	"apiVersion", "cluster", "customization", "global", "groups", "jobs", "machine", "modules", "receivers", "repository", "route", "scrape_configs", "services", "steps",
 }
 
-// missingFile matches an error that inventory snippets may cause, because the files that they name do
+// missingFile matches an error that inventory snippets may cause, because the files or power drivers that they name do
 // not exist here.
-var missingFile = regexp.MustCompile(`no such file or directory`)
+var missingFile = regexp.MustCompile(`no such file or directory|is not a known driver`)
 
 // The program loads snippets of provision.yaml and of the inventory. Other YAML, JSON and unit
 // files must at least be valid.

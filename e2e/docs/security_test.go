@@ -19,6 +19,7 @@ var proofs = map[string][]string{
 	},
 	"A node without a BMC": {"TestI3AMachineWithoutABMCGetsItsScriptOnceAndAlone"},
 	"A machine config":     {"TestI5AWrongMachineAtTheNodesAddressIsNotConfirmed", "TestI5AMachineThatTakesTheAddressMeanwhileGetsNoConfig"},
+	"Power drivers":        {"TestTheInventoryOnlyGivesWhatTheDriverAllows", "TestAParameterIsOneArgumentAndNothingMore"},
 	"A config URL": {
 		"TestI3AConfigIsHandedToItsArmedNodeAlone",
 		"TestI3AConfigGoesToTheNodesOwnAddressWhoeverAskedForItsScript",

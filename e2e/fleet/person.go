@@ -25,3 +25,12 @@ func (m *Machine) Attend() {
 		}
 	})
 }
+
+// Feed is the outlet of a machine whose firmware starts when the power comes.
+func (m *Machine) Feed(on bool) {
+	if on {
+		_ = m.PowerOn(context.Background(), redfishtest.Boot{}) // neither can fail
+	} else {
+		_ = m.PowerOff(context.Background())
+	}
+}
