@@ -46,9 +46,12 @@ func (m *Machine) args(boot redfishtest.Boot, serial, rom string) []string {
 			"-device", "virtio-net-pci,netdev=net1,romfile=,mac="+escape(c.SecondMAC))
 	}
 	for i, d := range c.DataDisks {
-		args = append(args,
-			"-drive", fmt.Sprintf("if=none,id=data%d,format=raw,readonly=%t,file=%s", i, d.ReadOnly, escape(d.Path)),
-			"-device", fmt.Sprintf("virtio-blk-pci,drive=data%d", i))
+		device := fmt.Sprintf("virtio-blk-pci,drive=data%d", i)
+		if d.Serial != "" {
+			device += ",serial=" + escape(d.Serial)
+		}
+		// QEMU ignores a discard by default, as a hard disk does.
+		args = append(args, "-drive", fmt.Sprintf("if=none,id=data%d,format=raw,readonly=%t,file=%s", i, d.ReadOnly, escape(d.Path)), "-device", device)
 	}
 	args = append(args, m.smbios()...)
 	if c.Kernel != "" {

@@ -67,6 +67,8 @@ type Config struct {
 type DataDisk struct {
 	Path     string
 	ReadOnly bool
+	// Serial may be empty. Virtio has room for 20 characters.
+	Serial string
 }
 
 // Machine is one computer. It implements redfishtest.Machine.

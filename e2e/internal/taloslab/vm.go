@@ -50,8 +50,8 @@ type VM struct {
 }
 
 // RunVM runs test in a new lab with two machines that are off: the one of a rack, for a control plane in
-// container mode, and a VM. The Image Factory serves the VM's boot files.
-func RunVM(t *testing.T, limit time.Duration, test func(*Lab, *VM)) {
+// container mode, and a VM. The Image Factory serves the VM's boot files. The VM gets further, empty disks from /dev/vdd on.
+func RunVM(t *testing.T, limit time.Duration, test func(*Lab, *VM), further ...VMDisk) {
 	t.Helper()
 	needs.Root(t)
 	if err := qemu.Missing(); err != nil {
@@ -61,11 +61,11 @@ func RunVM(t *testing.T, limit time.Duration, test func(*Lab, *VM)) {
 		l.packImages(2)
 		l.serveRegistry(vmRegistryAddress, l.writeVMImage)
 		l.startRack(1, vmVersions(), readBootFile)
-		test(l, l.newVM())
+		test(l, l.newVM(further))
 	})
 }
 
-func (l *Lab) newVM() *VM {
+func (l *Lab) newVM(further []VMDisk) *VM {
 	l.t.Helper()
 	vm := &VM{lab: l, network: l.ConnectQEMU(qemu.VLAN{ID: VLAN, Address: netip.MustParsePrefix(VLANGateway + "/24")})}
 	vm.config = qemu.Config{
@@ -78,6 +78,10 @@ func (l *Lab) newVM() *VM {
 	}
 	l.check(disk.WriteEmpty(vm.config.Disk, 12<<30))
 	l.check(disk.WriteEmpty(vm.config.DataDisks[0].Path, 20<<30))
+	for _, d := range further {
+		l.check(disk.WriteEmpty(d.File(), d.Size))
+		vm.config.DataDisks = append(vm.config.DataDisks, qemu.DataDisk{Path: d.File(), Serial: d.Serial})
+	}
 
 	c := vm.config
 	c.WarmReset = func() redfishtest.Boot { return vm.BMC.WarmReset() }

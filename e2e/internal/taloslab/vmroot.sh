@@ -13,6 +13,8 @@ for name in poweroff shutdown reboot dashboard; do ln -s init usr/bin/$name; don
 mkdir -p .extra boot/EFI dev etc/kubernetes/manifests etc/lvm mnt opt/containerd proc run sys system tmp \
 	usr/lib/firmware usr/lib/systemd/network var
 touch etc/extensions.yaml
+# The first line is Talos' hack/lvm.conf. The lab lacks udev's rules for the device mapper, for which lvm would wait.
+printf '%s\n' 'backup { backup = 0 archive = 0 }' 'activation { udev_sync = 0 udev_rules = 0 }' >etc/lvm/lvm.conf
 printf '%s' "$CNI" >"$CNI_FILE"
 cp -r "$FILES/programs/kubernetes" usr/lib/
 find usr/lib/kubernetes -type f ! -name kubelet -delete
