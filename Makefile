@@ -96,7 +96,7 @@ e2e-cluster: deps ## Install, change and upgrade clusters of real Talos in conta
 	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -timeout 180m -v $(TESTFLAGS) ./e2e/cluster
 
 e2e-vm: deps-vm ## Install, upgrade, roll back and wipe real Talos on a machine in QEMU (root; two idle cores)
-	$(STATIC) E2E=required CLUSTER=vm go test $(GOTEST) -timeout 120m -v -run TestAVirtualMachine $(TESTFLAGS) ./e2e/cluster
+	$(STATIC) E2E=required CLUSTER=vm go test $(GOTEST) -timeout 180m -v -run TestAVirtualMachine $(TESTFLAGS) ./e2e/cluster
 
 unraced: deps ## Choose again, by coverage, the fleet tests of cmd/provision that `make e2e` runs without the race detector
 	$(STATIC) go test -c -vet=off -coverpkg=./... -o bin/tests/coverage.test ./cmd/provision

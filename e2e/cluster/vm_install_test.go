@@ -35,7 +35,8 @@ spec:
     volumeMounts: [{name: data, mountPath: /data}, {name: log, mountPath: /log}]
 `
 
-func (s *vmSite) install() {
+// followReadme calls inMaintenance between the first installation and the cluster's config.
+func (s *vmSite) followReadme(inMaintenance func()) {
 	configured := false
 	for _, command := range s.readme {
 		command = regexp.MustCompile(`--control-planes \S+`).ReplaceAllString(command, "--control-planes node-01")
@@ -43,11 +44,18 @@ func (s *vmSite) install() {
 			// The run from powered off to Ready is typed in its short form, so that both forms are covered.
 			command = strings.Replace(command, "provision install ", "provision ", 1)
 		}
-		configured = configured || strings.HasPrefix(command, "provision cluster init")
+		if strings.HasPrefix(command, "provision cluster init") {
+			configured = true
+			inMaintenance()
+		}
 		s.enter(command)
 		s.fitInventory(command)
 	}
 	s.expect(s.ready(taloslab.TalosVersion, taloslab.TalosVersion))
+}
+
+func (s *vmSite) install() {
+	s.followReadme(func() {})
 	s.expectBoots(0, "Pxe", "Pxe")
 	if got := s.talosctl("read /sys/devices/system/cpu/online"); got != "0-1" {
 		s.Errorf("the CPUs %q are online, want 0-1", got)

@@ -90,12 +90,18 @@ func (s *vmSite) kubernetes() *rest.RESTClient {
 	return s.lab.Kubernetes(lab.Folder + "/k8s-prod.kubeconfig")
 }
 
-// awaitSettled waits until the workload runs, and Talos has stayed ready for several health checks. While pods start or
-// stop under TCG, the kubelet can miss the 500 ms of such a check, and a preflight then rightly refuses the node.
+// awaitSettled waits for the workload, and then for Talos.
 func (s *vmSite) awaitSettled() {
 	s.Helper()
-	const healthCheckPeriod = 5 * time.Second
 	awaitServing(s.lab, s.kubernetes(), 1)
+	s.awaitSteady()
+}
+
+// awaitSteady waits until Talos has stayed ready for several health checks. While pods start or
+// stop under TCG, the kubelet can miss the 500 ms of such a check, and a preflight then rightly refuses the node.
+func (s *vmSite) awaitSteady() {
+	s.Helper()
+	const healthCheckPeriod = 5 * time.Second
 	// Each change of the resource raises its version.
 	const query = `get machinestatus -o json 2>/dev/null | jq -cM '[.metadata.version, .spec.status.ready]'`
 	s.lab.Await(taloslab.StartTimeout, func(ctx context.Context) error {
