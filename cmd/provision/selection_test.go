@@ -20,12 +20,12 @@ func TestNoCommandIgnoresAFlagThatLeavesNodesOut(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 1})
 	// These are the arguments that a command needs before it looks at nodes.
 	needs := map[string][]string{
-		"hold": {"node-01", "--reason", "x"}, "release": {"node-01"}, "console": {"node-01"}, "describe": {"node-01"}, "remove": {"node-01"}, "config render": {"node-01"}, "inventory render": {"--format", "ipxe"}, "inventory show": {"node-01"},
+		"hold": {"node-01", "--reason", "x"}, "release": {"node-01"}, "console": {"node-01"}, "describe": {"node-01"}, "remove": {"node-01"}, "wipe": {"node-01", "--disk", "/dev/vdb"}, "config render": {"node-01"}, "inventory render": {"--format", "ipxe"}, "inventory show": {"node-01"},
 		"inventory discover": {"--bmc", "127.0.0.1:1"}, "bmc boot http": {"http://127.0.0.1/x"}, "bmc boot media": {"http://127.0.0.1/x"}, "bmc media insert": {"http://127.0.0.1/x"},
 		"cluster health": {"demo"}, "cluster kubeconfig": {"demo"}, "cluster init": {"demo"}, "upgrade": {"--to", "v1.14.0"},
 		"state backup": {filepath.Join(t.TempDir(), "b")}, "state restore": {"none"}, "assets import": {"none"}, "inventory import": {"none"}, "man": {t.TempDir()},
 	}
-	ofCluster := []string{"", "install", "plan", "upgrade", "reboot", "hold", "release", "remove", "assets pull", "config diff", "config apply", "config render", "config migrate"} // these need the name of a cluster
+	ofCluster := []string{"", "install", "plan", "upgrade", "reboot", "hold", "release", "remove", "wipe", "assets pull", "config diff", "config apply", "config render", "config migrate"} // these need the name of a cluster
 	// These commands accept a cluster that the inventory does not have. It may be new, or known
 	// only to the daemon.
 	anyCluster := []string{"init", "cluster adopt", "inventory discover", "inventory import", "stop", "watch"}

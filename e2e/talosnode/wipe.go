@@ -40,6 +40,7 @@ func (s *storageService) BlockDeviceWipe(_ context.Context, req *storage.BlockDe
 	err := sys.changeDisks(how, func(d *DiskState) (lost []Partition) {
 		for _, wanted := range req.GetDevices() {
 			lost = append(lost, d.wipeDevice(wanted)...)
+			d.wipeLogicalVolume(sys.logicalVolumes, "/dev/"+wanted.GetDevice())
 		}
 		return lost
 	})
@@ -119,6 +120,18 @@ func (s *DiskState) wipeDevice(wanted *storage.BlockDeviceWipeDescriptor) []Part
 		s.Remnants = slices.DeleteFunc(s.Remnants, hit)
 	}
 	return lost
+}
+
+// wipeLogicalVolume removes the format in a device, if that is one of the volumes. To Talos it is a disk like any other.
+func (s *DiskState) wipeLogicalVolume(volumes []Device, device string) {
+	for i, p := range s.Others {
+		if slices.ContainsFunc(volumes, func(d Device) bool { return d.Path == device && d.logicalVolume == p.LogicalVolume }) {
+			if p.VolumeFormat == Bluestore {
+				s.leave(p, Bluestore)
+			}
+			s.Others[i].VolumeFormat = ""
+		}
+	}
 }
 
 // secondCephLabel is the second of bdev_label_positions in Ceph's src/os/bluestore/BlueStore.cc.

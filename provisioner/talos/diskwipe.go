@@ -147,6 +147,12 @@ func (w diskWiper) release(ctx context.Context, disks []DiskUsage, stack *blockS
 		holders = append(holders, u.Holders...)
 	}
 	slices.SortStableFunc(holders, func(a, b Holder) int { return cmp.Compare(len(stack.under(b.Device)), len(stack.under(a.Device))) })
+	for _, h := range holders {
+		// A new volume at the same offset would find the format. Talos refuses the inner devices of a stack, which have none of their own.
+		if p := stack.probed[h.Device]; p != nil && p.Name != "" {
+			_ = w.wipe(ctx, discardTimeout, &storage.BlockDeviceWipeDescriptor{Device: path.Base(h.Device)})
+		}
+	}
 	removed := map[string]bool{}
 	for _, h := range holders {
 		name := h.Device
