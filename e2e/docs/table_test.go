@@ -87,6 +87,9 @@ n=` + firstAddress + ` && talosctl --talosconfig configs/k8s-prod/talosconfig -e
 	{match: re(`sudo (?:-E )?provision install --cluster k8s-prod --node node-0\d( --until configured| --reinstall node-03)?`), way: executed, says: `1 done, 0 failed`},
 	{match: re(`provision plan --cluster k8s-prod --node node-03 --reinstall node-03`), way: executed, says: `will be wiped`},
 	{match: re(`provision plan --cluster k8s-prod --node node-01 --reinstall node-01 --accept-data-loss`), way: executed, says: `will be wiped`},
+	{page: "docs/howto/wipe-data-disks.md", match: re(`provision wipe .*`), way: executed, says: `data disks wiped`},
+	{page: "docs/howto/wipe-data-disks.md", match: re(`provision history .*`), way: executed, says: `(?s)/dev/vdb .* zeroes +yes.*/dev/vdc .* fast +yes`},
+	{page: "docs/howto/wipe-data-disks.md", match: re(`provision remove .*`), way: executed, says: `(?s)wiped .*/dev/vdd.*has left`},
 	{page: "docs/howto/take-a-node-out.md", match: re(`provision plan --cluster k8s-prod`), way: executed, status: 3, says: `node-03: .* holds it`},
 	{match: re(`provision (plan|status) --cluster \S+`), way: executed, says: `node-01`},
 	// The doctor reports errors, because loopback is not a network for real machines.
