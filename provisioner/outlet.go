@@ -65,7 +65,7 @@ func prepareOutlet(ctx context.Context, n *node) (transition, error) {
 	}
 	message := "powering on by " + o.Name()
 	if state == bmc.On {
-		if !o.mayCut || o.MayCut(n.permit.Machine(), false) != nil {
+		if !o.mayCut || o.unproven {
 			n.endOutletTurn()
 			return n.askPerson(n.outletHint()), nil
 		}

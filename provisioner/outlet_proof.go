@@ -166,7 +166,7 @@ func (n *node) nothingAppeared() (transition, error) {
 func (n *node) wrongMachine(other inventory.Node) error {
 	state := n.c.opts.Store
 	reason := fmt.Sprintf("the outlet %s of %s was switched on, and the machine of %s booted", n.outlet.Name(), n.ID(), other.ID())
-	var releases []string
+	releases := make([]string, 0, 2)
 	for _, one := range []inventory.Node{n.Node, other} {
 		releases = append(releases, wording.Command("provision", "release", one.Name, "--cluster", one.Cluster))
 	}

@@ -182,7 +182,7 @@ func TestI7AnOutletIsCycledNoMoreOftenThanTheBudgetAllows(t *testing.T) {
 func TestI10OutletsKeepThePowerWindow(t *testing.T) {
 	t.Parallel()
 	inRack(t, 2, func(t *testing.T, r *rack) {
-		r.driver.Off, r.driver.Status, r.lab.power = nil, nil, Power{Parallel: 1, Window: 3 * time.Minute}
+		r.driver.Off, r.driver.Status, r.power = nil, nil, Power{Parallel: 1, Window: 3 * time.Minute}
 		r.expect(2, "on 1, on 2", upAndUnproven, upAndUnproven)
 		if ons := r.deeds("", didOn); ons[1].at.Sub(ons[0].at) < 3*time.Minute {
 			t.Errorf("they were switched on at %s and %s", ons[0].at, ons[1].at)
@@ -293,4 +293,33 @@ func TestI16APlanSaysWhetherAnOutletIsCut(t *testing.T) {
 			t.Error("the approval of the plan would cover another cut")
 		}
 	})
+}
+
+func TestI14AMachineThatRunsWhileItsOutletIsOffProvesNothing(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		does     func(*rack, *machine)
+		commands string
+		want     outcome
+	}{
+		"it requests a script": {func(r *rack, m *machine) {
+			c, _ := r.w.controller()
+			scriptFor(c, r.lab, m.facts)
+		}, "on 1", upAndUnproven},
+		"its Talos responds": {func(r *rack, m *machine) {
+			r.change(func() { m.on = true; m.upNow() })
+		}, "", outcome{State: Held, Cause: CauseIdentity}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inRack(t, 1, func(_ *testing.T, r *rack) {
+				r.onEvent = func(e store.Event) {
+					if State(e.State) == Identified {
+						tt.does(r, r.w.machines[0])
+					}
+				}
+				r.expect(1, tt.commands, tt.want)
+			})
+		})
+	}
 }

@@ -42,7 +42,7 @@ func inRack(t *testing.T, size int, test func(*testing.T, *rack)) {
 			On: []string{"on", "{outlet}"}, Off: []string{"off", "{outlet}"}, Status: []string{"status", "{outlet}"},
 		}}
 		defer r.close()
-		r.w.calm, r.lab.power = true, Power{Parallel: size}
+		r.w.calm, r.power = true, Power{Parallel: size}
 		for _, m := range r.w.machines {
 			m.on, r.feeds = false, append(r.feeds, m)
 		}

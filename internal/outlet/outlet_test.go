@@ -97,7 +97,7 @@ func TestTheInventoryOnlyGivesWhatTheDriverAllows(t *testing.T) {
 			t.Fatal(findings, err)
 		}
 		drivers := Drivers{pduDriver(), lax}
-		var got []place
+		got := make([]place, 0, len(tt.want))
 		for _, f := range drivers.CheckNodes(tree.Nodes) {
 			got = append(got, place{f.Field, f.Line})
 		}
