@@ -133,6 +133,10 @@ func flatten(n inventory.Node) (map[string]string, error) {
 			}
 		}
 	}
+	delete(values, "power.parameters") // each has its own origin
+	for name, value := range n.Power.Parameters {
+		values["power.parameters."+name] = value
+	}
 	return values, nil
 }
 

@@ -228,6 +228,7 @@ func TestADaemonReportsItsProofsAndRejectsADriverThatItLacks(t *testing.T) {
 	r := newPDURack(t, fleet.Config{Nodes: 2}, 0, 1)
 	r.do("", "install --cluster demo --node node-01 --yes").says(t, exitDone)
 	startDaemon(t, r.Fleet)
+	r.do("", "inventory show node-01").says(t, exitDone, "power.parameters.outlet")
 	r.do("", "describe node-01").says(t, exitDone, "apc outlet=1")
 	r.do("", "bmc power off --cluster demo --yes").says(t, exitRefused)
 	if r.pdu.IsOn(1) {

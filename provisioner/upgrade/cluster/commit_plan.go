@@ -107,6 +107,7 @@ var unplanned = []struct {
 	of   func(inventory.Node) any
 }{
 	{"bmc", func(n inventory.Node) any { return n.BMC }},
+	{"power", func(n inventory.Node) any { return n.Power }},
 	{"bootstrap", func(n inventory.Node) any { return n.Bootstrap }},
 	{"installerRegistry", func(n inventory.Node) any { return n.InstallerRegistry }},
 	{"ip", func(n inventory.Node) any { return n.IP }},
