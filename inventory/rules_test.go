@@ -135,8 +135,10 @@ var ruleCases = map[inventory.Rule]ruleCase{
 		broken: pair("uuid: 005CB4E7-0989-EB11-8000-7CC255000001\n", "uuid: e7b45c00-8909-11eb-8000-7cc255000001\n"),
 		sound:  pair("uuid: 005CB4E7-0989-EB11-8000-7CC255000001\n", "uuid: e7b45c00-8909-11eb-8000-7cc255000002\n"),
 	},
-	inventory.RuleSameMAC: {broken: pair("mac: 0c:c4:7a:00:00:01\n", "macs: [0CC47A000001]\n"), sound: pair("mac: 0c:c4:7a:00:00:01\n", "macs: [0CC47A000002]\n")},
-	inventory.RuleSameBMC: {broken: pair("bmc: {address: b}\n", "bmc: {address: 'https://B:443'}\n"), sound: pair("bmc: {address: b}\n", "bmc: {address: 'https://B:444'}\n")},
+	inventory.RuleSameMAC:    {broken: pair("mac: 0c:c4:7a:00:00:01\n", "macs: [0CC47A000001]\n"), sound: pair("mac: 0c:c4:7a:00:00:01\n", "macs: [0CC47A000002]\n")},
+	inventory.RulePower:      {broken: one("power: {driver: d}\nbmc: {address: b, passwordEnv: P}\n"), sound: one("power: {driver: d}\n")},
+	inventory.RuleSameOutlet: {broken: pair("power: {driver: d}\n", "power: {driver: d}\n"), sound: pair("power: {driver: d}\n", "power: {driver: e}\n")},
+	inventory.RuleSameBMC:    {broken: pair("bmc: {address: b}\n", "bmc: {address: 'https://B:443'}\n"), sound: pair("bmc: {address: b}\n", "bmc: {address: 'https://B:444'}\n")},
 }
 
 // ownRules returns the rules that Load applies. Rules about other files and about the host are applied
