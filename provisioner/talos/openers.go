@@ -1,9 +1,11 @@
 package talos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -28,14 +30,14 @@ type procScan struct {
 	mounts, processes uses
 	// bound are the devices by the paths to which their nodes are bind-mounted.
 	bound map[string]string
-	// namespaces are the mount namespaces whose mounts were read.
-	namespaces map[string]bool
+	// namespaces have the lowest PID whose mounts were read, by mount namespace.
+	namespaces map[string]int32
 	failures   map[int32]error
 }
 
 // readOpeners returns the mount points of the devices in all namespaces, and the processes that have them open.
 func readOpeners(ctx context.Context, c *session, host string, stack *blockStack) (mounts, processes uses, err error) {
-	s := &procScan{c: c, stack: stack, mounts: uses{}, processes: uses{}, bound: map[string]string{}, namespaces: map[string]bool{}, failures: map[int32]error{}}
+	s := &procScan{c: c, stack: stack, mounts: uses{}, processes: uses{}, bound: map[string]string{}, namespaces: map[string]int32{}, failures: map[int32]error{}}
 	if err := s.scanProcesses(ctx); err != nil {
 		return nil, nil, callError(ctx, "reading the open files and mounts", host, err)
 	}
@@ -63,7 +65,8 @@ func (s *procScan) scanProcesses(ctx context.Context) error {
 	}
 	var work errgroup.Group
 	work.SetLimit(processesAtOnce)
-	for pid, p := range all {
+	for _, pid := range slices.Sorted(maps.Keys(all)) {
+		p := all[pid]
 		work.Go(func() error {
 			err := s.scanMounts(ctx, pid)
 			if err == nil && !isProber(p, all[p.GetPpid()]) {
@@ -134,11 +137,12 @@ func (s *procScan) deviceAt(file string) string {
 	return ""
 }
 
-// scanMounts marks a namespace only after it has read it, because the process may exit before.
+// scanMounts always reads the first process of a namespace, because a later one in a chroot sees only some of its mounts.
+// It marks a namespace only after it has read it, because the process may exit before.
 func (s *procScan) scanMounts(ctx context.Context, pid int32) error {
 	namespaces, err := s.links(ctx, fmt.Sprintf("/proc/%d/ns", pid))
-	known := false
-	s.locked(func() { known = s.namespaces[namespaces["mnt"]] })
+	namespace, known := namespaces["mnt"], false
+	s.locked(func() { known = s.namespaces[namespace] != 0 && s.namespaces[namespace] < pid })
 	if err != nil || known {
 		return err
 	}
@@ -151,7 +155,9 @@ func (s *procScan) scanMounts(ctx context.Context, pid int32) error {
 		return fmt.Errorf("parsing /proc/%d/mountinfo: %w", pid, err)
 	}
 	s.locked(func() {
-		s.namespaces[namespaces["mnt"]] = namespaces["mnt"] != "" && len(mounts) > 0
+		if namespace != "" && len(mounts) > 0 {
+			s.namespaces[namespace] = min(pid, cmp.Or(s.namespaces[namespace], pid))
+		}
 		for _, m := range mounts {
 			s.noteMount(m)
 		}
