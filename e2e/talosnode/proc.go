@@ -49,8 +49,9 @@ func (s *system) processes() []process {
 	for i, d := range s.devices {
 		disks[i] = d.Path
 	}
-	all := []process{{1, 1, "init", root, disks}, {udevPID, 1, "systemd-udevd", root, disks}}
-	for i, u := range s.users() {
+	users := s.users()
+	all := append(make([]process, 0, 2+len(users)), process{1, 1, "init", root, disks}, process{udevPID, 1, "systemd-udevd", root, disks})
+	for i, u := range users {
 		p := process{firstUserPID + int32(i), firstUserPID + int32(i), u.Command, root, []string{"/dev/null", u.Device}}
 		if u.MountPoint != "" {
 			p.files, p.mounts = nil, root+fmt.Sprintf("21 20 %d:%d / %s rw - xfs /dev/pod rw\n", major, minor(u.Device), u.MountPoint)
