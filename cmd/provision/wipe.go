@@ -35,10 +35,12 @@ upgrades apply. Afterwards it probes the disks again, and records them in the hi
 
 The method fast removes partition tables and signatures. It cannot remove the later copies
 of a Ceph label. The method zeroes overwrites the whole disk, which may take a day, and is
-not a secure erase. Talos finishes a disk that it has begun even if wipe is interrupted.
+not a secure erase. All disks are written at once, and Talos finishes them even if wipe is
+interrupted.
 
 Talos deactivates LVM volumes and RAID arrays only since 1.14. Before that, such a disk
-needs --reboot.
+needs --reboot, and fast then leaves the signatures inside its partitions and volumes.
+Talos does not report which other disks belong to an inactive volume group.
 
 Exit status: 0 done; 1 the wipe failed; 2 usage, configuration or inventory error; 3 refused for
 safety; 130 interrupted.`,
@@ -144,7 +146,7 @@ func (j *wipeJob) start(ctx context.Context) (work, error) {
 }
 
 func (j *wipeJob) report() error {
-	return outcomeStatus(j.ended.Outcome, j.ended.Error, "Talos finishes a disk that it has begun, but nothing is verified: run this again")
+	return outcomeStatus(j.ended.Outcome, j.ended.Error, "Talos finishes the disks that it has begun, but nothing is verified: run this again")
 }
 
 func (s *session) tellWipe(plan web.WipePlan) error {

@@ -191,3 +191,16 @@ func TestI10ADriverRunsOneCommandAtATime(t *testing.T) {
 		all.Wait()
 	})
 }
+
+func TestTwoDriversThatRunTheSameCommandShareAnOutlet(t *testing.T) {
+	t.Parallel()
+	twin, elsewhere := pduDriver(), pduDriver()
+	twin.Name, elsewhere.Name, elsewhere.Env = "twin", "elsewhere", map[string]string{"PDU": "b"}
+	on := func(driver, outlet string) inventory.Node {
+		return inventory.Node{Name: driver + outlet, File: driver + outlet, Power: inventory.Power{Driver: driver, Parameters: map[string]string{"outlet": outlet}}}
+	}
+	found := Drivers{pduDriver(), twin, elsewhere}.CheckNodes([]inventory.Node{on("pdu", "1"), on("twin", "1"), on("twin", "2"), on("elsewhere", "1")})
+	if len(found) != 1 || found[0].Rule != inventory.RuleSameOutlet || found[0].File != "twin1" {
+		t.Errorf("findings: %v", found)
+	}
+}

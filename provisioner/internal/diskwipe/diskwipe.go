@@ -84,7 +84,9 @@ func Describe(w preflight.DataWipe) string {
 // Caveat says what a wipe may leave behind although it succeeds, or returns "".
 func Caveat(w preflight.DataWipe) string {
 	mayHideCeph := func(d store.DataDisk) bool {
-		return len(d.Contents) == 0 || slices.ContainsFunc(d.Contents, func(c string) bool { return strings.HasPrefix(c, "lvm2-pv") || strings.HasPrefix(c, "luks") })
+		return len(d.Contents) == 0 || slices.ContainsFunc(d.Contents, func(c string) bool {
+			return slices.ContainsFunc([]string{"lvm2-pv", "luks", "unknown"}, func(format string) bool { return strings.HasPrefix(c, format) })
+		})
 	}
 	if w.Method != talos.WipeFast || !slices.ContainsFunc(w.Disks, mayHideCeph) {
 		return ""
