@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/diskwipe"
@@ -52,7 +53,7 @@ func zero(t *testing.T, n node) (wiped []store.WipedDisk, events []string, err e
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer state.Close()
+	t.Cleanup(func() { _ = state.Close() })
 	m := &observation.Machine{
 		Node: inventory.Node{Cluster: "prod", Name: "w-1"}, At: time.Now(), System: observation.Maintenance, Volumes: []talos.Volume{}, Usage: []talos.DiskUsage{{Disk: disk}},
 	}
@@ -87,14 +88,14 @@ func TestI21TheHistorySaysWhetherAWipeWasVerified(t *testing.T) {
 		"another disk":    {node{disk: replaced}, nil, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var want []store.WipedDisk
+			want := make([]store.WipedDisk, 0, len(c.verified))
 			for _, verified := range c.verified {
 				want = append(want, store.WipedDisk{
 					Node: "w-1", Disk: store.DataDisk{Path: "/dev/sdb", Serial: "ZC1", Size: disk.Size}, Method: "zeroes", Time: time.Now().Add(c.after), Verified: verified,
 				})
 			}
 			got, _, err := zero(t, c.node)
-			if diff := cmp.Diff(want, got); diff != "" || (err == nil) != (c.after > 0) || c.node.err != nil && !errors.Is(err, c.node.err) {
+			if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" || (err == nil) != (c.after > 0) || c.node.err != nil && !errors.Is(err, c.node.err) {
 				t.Errorf("%s: %v (-want +got):\n%s", name, err, diff)
 			}
 		})
