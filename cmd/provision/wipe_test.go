@@ -73,11 +73,19 @@ func TestAWipeIsRefusedUntilItsPrintedCommandCleansCephAndLVM(t *testing.T) {
 	daemon.stop()
 }
 
-func TestTalos114ReleasesLVMWithoutARebootAndMaintenanceModeWipesToo(t *testing.T) {
+func TestTalos114WipesLVMWithoutARebootPastASkippedCheckAndInMaintenanceMode(t *testing.T) {
 	t.Parallel()
 	s := newWipeSite(t, "v1.14.1")
 	m := s.machine("node-02")
-	s.onNode("wipe", "node-02", "--disk", "vdc", "--yes").says(t, exitDone)
+	const check = "upgrade: {checks: [{name: ceph, program: [\"false\"]}]}\n"
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosconfig:", check+"talosconfig:")
+	var plan web.WipePlan
+	r := s.onNode("wipe", "node-02", "--disk", "vdc", "--dry-run", "-o", "json")
+	if err := json.Unmarshal([]byte(r.out), &plan); err != nil || len(plan.Refusals) != 1 || plan.Refusals[0].Code != "check-failed" {
+		t.Fatalf("plan %s%s: %v", r.out, r.err, err)
+	}
+	provision(t, append(strings.Fields(plan.Command)[1:], "--config", s.ConfigFile(), "--yes")...).says(t, exitDone)
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", check, "")
 	if left := s.disksLeft("node-02"); len(left) != 2 || len(m.Boots()) != 1 {
 		t.Errorf("%v are left, after the boots %+v", left, m.Boots())
 	}
