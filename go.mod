@@ -212,4 +212,4 @@ require (
 
 // Talos' machinery requires v1.16.3, which not every module proxy serves. It builds and works with this version.
 // Remove the line once `go mod tidy` succeeds without it.
-replace github.com/cosi-project/runtime => github.com/cosi-project/runtime v1.14.1
+replace github.com/cosi-project/runtime => github.com/cosi-project/runtime v1.16.2

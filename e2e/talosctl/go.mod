@@ -18,7 +18,7 @@ replace (
 )
 
 // As in the product's go.mod, which says why.
-replace github.com/cosi-project/runtime => github.com/cosi-project/runtime v1.14.1
+replace github.com/cosi-project/runtime => github.com/cosi-project/runtime v1.16.2
 
 tool github.com/siderolabs/talos/cmd/talosctl
 
