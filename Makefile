@@ -42,7 +42,7 @@ RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0 E2E=required
 RACETEST  := -race $(RACEFLAGS) -exec 'env CGO_ENABLED=0' $(GOTEST)
 GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg
 
-.PHONY: help build cross check test stress unit e2e e2e-race e2e-plain e2e-qemu e2e-lab e2e-cluster e2e-vm e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps deps-vm clean
+.PHONY: help build cross check test stress unit e2e e2e-race e2e-plain e2e-qemu e2e-lab e2e-cluster e2e-vm e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps deps-cluster deps-vm clean
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -92,7 +92,7 @@ e2e-qemu:
 e2e-lab:
 	$(STATIC) E2E=required $(GOTESTSUM) --jsonfile bin/tests/cluster.json -- $(GOTEST) -p 2 $(TESTFLAGS) $(LABS)
 
-e2e-cluster: deps ## Install, change and upgrade clusters of real Talos in containers (root)
+e2e-cluster: deps-cluster ## Install, change and upgrade clusters of real Talos in containers (root)
 	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -timeout 180m -v $(TESTFLAGS) ./e2e/cluster
 
 e2e-vm: deps-vm ## Install, upgrade, roll back and wipe real Talos on a machine in QEMU (root; two idle cores)
@@ -197,7 +197,10 @@ deps: ## Install what the end-to-end tests need (QEMU, OVMF, iPXE, a kernel, Tal
 	bash e2e/deps.sh
 	bash e2e/internal/taloslab/deps.sh
 
-deps-vm: deps ## Add what e2e-vm needs: Debian's kernel and boot loader, and further versions of Talos
+deps-cluster: deps ## Add what e2e-cluster needs: the previous minor version of Talos, and its etcd
+	bash e2e/internal/taloslab/deps.sh previous
+
+deps-vm: deps ## Add that and what e2e-vm needs: Debian's kernel and boot loader, and a Talos that fails to boot
 	bash e2e/internal/taloslab/deps.sh vm
 
 clean: ## Remove what was built

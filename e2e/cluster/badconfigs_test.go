@@ -18,13 +18,13 @@ const applyConfigs = "sudo provision config apply --cluster prod"
 func TestBadConfigsOfControlPlanesAreRefusedRolledBackOrRepaired(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 3}, firewallWithoutEtcd, crashingAPIServer, crashingEtcd, newControlPlaneAddress)
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 3, Contract: taloslab.PreviousContract}, firewallWithoutEtcd, crashingAPIServer, crashingEtcd, newControlPlaneAddress)
 }
 
 func TestBadConfigsOfAWorkerAreRefusedOrRolledBack(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1},
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.PreviousContract},
 		etcdWithoutSpace, failingControllerBesideANewManifest, mirrorWithoutImages, kubeletCertificateWithoutApprover,
 		hostnameOfAnother, unknownSysctl, refusedLabels, killedInATrial)
 }

@@ -12,9 +12,19 @@ import (
 func TestRealTalosKeepsTheContract(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	taloslab.Run(t, 30*time.Minute, func(l *taloslab.Lab) {
-		c := l.StartCluster(taloslab.Spec{Name: "contract", ControlPlanes: 3, Workers: 1})
-		running := contract.Cluster{Talosconfig: c.Talosconfig, VIP: c.Endpoint, Poll: 500 * time.Millisecond}
+	for _, version := range []string{taloslab.TalosVersion, taloslab.PreviousTalos} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			runContract(t, version)
+		})
+	}
+}
+
+func runContract(t *testing.T, version string) {
+	t.Helper()
+	taloslab.RunVersion(t, version, 40*time.Minute, func(l *taloslab.Lab) {
+		c := l.StartCluster(taloslab.Spec{Name: "contract", ControlPlanes: 3, Workers: 1, Contract: taloslab.PreviousContract})
+		running := contract.Cluster{Version: version, Talosconfig: c.Talosconfig, VIP: c.Endpoint, CNIManifest: taloslab.CNIManifest, Poll: 500 * time.Millisecond}
 		for i, n := range c.Nodes {
 			if i < c.ControlPlanes {
 				running.ControlPlanes = append(running.ControlPlanes, n.Address)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 	"github.com/talos-provision/provision/provisioner/health"
@@ -38,7 +37,7 @@ func runSteps(t *testing.T, spec taloslab.Spec, steps ...step) {
 func TestI21KeysTakeEffectOnRealTalosWhenTheTableSays(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, TwoNetworks: true},
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, TwoNetworks: true, Contract: taloslab.PreviousContract},
 		effectNow, effectAtRegistration, effectAfterReboot, effectWithManifests, effectPending, effectBreaking)
 }
 
@@ -84,11 +83,18 @@ func effectNow(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 func effectAfterReboot(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
 	worker := c.Nodes[1]
-	l.WriteFile("configs/prod/worker/51-file.yaml", "machine: {files: [{path: /var/lib/effect, op: create, permissions: 0o644, content: written-at-boot}]}\n")
+	const patch = "configs/prod/worker/51-file.yaml"
+	l.WriteFile(patch, "machine: {files: [{path: /var/lib/effect, op: create, permissions: 0o644, content: written-at-boot}]}\n")
 	wantEffect(t, l, worker, "machine.files", machineconfig.EffectReboot)
-	if sendByTalosctl(l, c, worker) {
-		t.Fatal("Talos has taken a file without a reboot")
+	// Talos 1.14 takes every change without a reboot, so only the missing file shows that this one needs one.
+	if !sendByTalosctl(l, c, worker) || strings.Contains(c.Type("talosctl -n "+worker.Address.String()+" list /var/lib", time.Minute), "effect") {
+		t.Fatal("Talos must take the config, and not write the file")
 	}
+	enter(l, "mv "+patch+" file.yaml")
+	if !sendByTalosctl(l, c, worker) {
+		t.Fatal("Talos has refused the config from before")
+	}
+	enter(l, "mv file.yaml "+patch)
 	enter(l, applyConfigs)
 	if got := c.Type("talosctl -n "+worker.Address.String()+" read /var/lib/effect", time.Minute); !strings.Contains(got, "written-at-boot") || worker.Boots() != 2 {
 		t.Errorf("the file has %q after %d boots", got, worker.Boots())
@@ -176,28 +182,10 @@ func effectAtRegistration(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 		t.Fatalf("the restarted kubelet must leave its Node alone, so both keys must be pending: %q", printed)
 	}
 	for _, command := range printed {
-		runKubectl(t, l, c, command)
+		enter(l, "KUBECONFIG="+c.Kubeconfig+" "+command)
 	}
 	if left := commands(); len(left) > 0 {
 		t.Errorf("still pending after %q: %q", printed, left)
-	}
-}
-
-// runKubectl does through the API what `kubectl label` or `kubectl taint` does with one argument, because the lab has no kubectl.
-func runKubectl(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster, command string) {
-	t.Helper()
-	var verb, node, mark string
-	if _, err := fmt.Sscanf(command, "kubectl %s node %s --overwrite %s", &verb, &node, &mark); err != nil {
-		t.Fatalf("%s: %v", command, err)
-	}
-	mark, effect, _ := strings.Cut(mark, ":")
-	key, value, _ := strings.Cut(mark, "=")
-	patch := map[string]string{
-		"label": fmt.Sprintf(`{"metadata": {"labels": {%q: %q}}}`, key, value),
-		"taint": fmt.Sprintf(`{"spec": {"taints": [{"key": %q, "value": %q, "effect": %q}]}}`, key, value, effect),
-	}[verb]
-	if err := l.Kubernetes(c.Kubeconfig).Patch(types.MergePatchType).Resource("nodes").Name(node).Body([]byte(patch)).Do(t.Context()).Error(); err != nil {
-		t.Fatalf("%s: %v", command, err)
 	}
 }
 

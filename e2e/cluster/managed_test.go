@@ -32,7 +32,7 @@ func TestTheManualTakesRealTalosToAClusterManagedFromGit(t *testing.T) {
 		l.StartRack(4)
 		reader := l.NewReader(page)
 		reader.Limit, reader.Answer = commandTime, lab.NewUser(taloslab.BMCPassword)
-		reader.After = func(command string) { fitToTheLab(l, command, taloslab.BarePatch, taloslab.OldKubernetes) }
+		reader.After = func(command string) { fitToTheLab(l, command, taloslab.OldKubernetes) }
 
 		reader.Follow("Describe the cluster")
 		l.CopyChart("charts/cni")

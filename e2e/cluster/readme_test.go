@@ -23,7 +23,7 @@ func TestTheReadmeTakesRealTalosFromPoweredOffToReady(t *testing.T) {
 		rack := l.StartRack(4)
 		for _, command := range commands {
 			enter(l, command)
-			fitToTheLab(l, command, taloslab.Patch, taloslab.NewKubernetes)
+			fitToTheLab(l, command, taloslab.NewKubernetes)
 		}
 
 		// The run has said Ready, so Kubernetes must agree without a wait.
@@ -102,12 +102,14 @@ func reinstallWorker(t *testing.T, l *taloslab.Lab, worker *taloslab.Node) {
 }
 
 // fitToTheLab makes the edits after a command that real servers do not need.
-func fitToTheLab(l *taloslab.Lab, command, patch, kubernetes string) {
-	switch {
-	case strings.HasPrefix(command, "provision init"):
-		l.SetKeys("nodes/_defaults.yaml", "talosVersion: "+taloslab.TalosVersion+"\n")
-	case strings.HasPrefix(command, "provision cluster init"):
-		l.WriteFile("configs/k8s-prod/all/lab.yaml", patch)
+func fitToTheLab(l *taloslab.Lab, command, kubernetes string) {
+	if strings.HasPrefix(command, "provision cluster init") {
+		patches := l.Patches(l.Contract())
+		l.WriteFile("configs/k8s-prod/all/lab.yaml", patches.Container)
+		l.WriteFile("configs/k8s-prod/controlplane/lab.yaml", patches.ControlPlane)
+		if !l.NoCNI {
+			l.WriteFile("configs/k8s-prod/controlplane/lab-cni.yaml", patches.CNI)
+		}
 		// Without interface, a generated config selects its NIC by the permanent MAC, which a veth lacks.
 		l.SetKeys("nodes/k8s-prod/_defaults.yaml", "kubernetesVersion: "+kubernetes+"\ninterface: "+taloslab.NIC+"\n")
 	}

@@ -39,7 +39,9 @@ spec:
 func (s *vmSite) followReadme(inMaintenance func()) {
 	configured := false
 	for _, command := range s.readme {
-		command = regexp.MustCompile(`--control-planes \S+`).ReplaceAllString(command, "--control-planes node-01")
+		if !s.isControlPlane() {
+			command = regexp.MustCompile(`--control-planes \S+`).ReplaceAllString(command, "--control-planes node-01")
+		}
 		if configured {
 			// The run from powered off to Ready is typed in its short form, so that both forms are covered.
 			command = strings.Replace(command, "provision install ", "provision ", 1)
@@ -51,8 +53,10 @@ func (s *vmSite) followReadme(inMaintenance func()) {
 		s.enter(command)
 		s.fitInventory(command)
 	}
-	s.expect(s.ready(taloslab.TalosVersion, taloslab.TalosVersion))
+	s.expect(s.ready(s.lab.Talos, s.lab.Talos))
 }
+
+func (s *vmSite) isControlPlane() bool { return s.containers > 1 }
 
 func (s *vmSite) install() {
 	s.followReadme(func() {})
@@ -78,14 +82,23 @@ func (s *vmSite) writeMarkers() {
 func (s *vmSite) fitInventory(command string) {
 	switch l := s.lab; {
 	case strings.HasPrefix(command, "provision init"):
-		l.SetKeys("nodes/_defaults.yaml", "talosVersion: "+taloslab.TalosVersion+"\nkernelArgs: "+taloslab.KernelArgs+"\n")
+		if l.Talos != taloslab.TalosVersion {
+			l.SetKeys("nodes/_defaults.yaml", "talosVersion: "+l.Talos+"\n")
+		}
+		l.SetKeys("nodes/_defaults.yaml", "kernelArgs: "+taloslab.KernelArgs+"\n")
 		l.SetKeys("provision.yaml", "budgets: {minRebootInterval: 1s}\n")
 	case strings.HasPrefix(command, "provision cluster init"):
 		l.SetKeys("nodes/k8s-prod/_defaults.yaml", "kubernetesVersion: "+taloslab.NewKubernetes+"\n")
-		l.SetKeys("nodes/k8s-prod/node-01.yaml", "interface: "+taloslab.NIC+"\n")
-		l.WriteFile("configs/k8s-prod/controlplane/lab.yaml", taloslab.Patch)
-		l.WriteFile("configs/k8s-prod/worker/lab.yaml", taloslab.VMPatch)
-		l.WriteFile("configs/k8s-prod/worker/volume.yaml", userVolume)
+		patches := l.Patches(l.Contract())
+		for i := range s.containers {
+			name := fmt.Sprintf("node-%02d", i+1)
+			l.SetKeys("nodes/k8s-prod/"+name+".yaml", "interface: "+taloslab.NIC+"\n")
+			l.WriteFile("configs/k8s-prod/node/"+name+"/lab.yaml", patches.Container)
+		}
+		l.WriteFile("configs/k8s-prod/controlplane/lab.yaml", patches.ControlPlane)
+		l.WriteFile("configs/k8s-prod/controlplane/lab-cni.yaml", patches.CNI)
+		l.WriteFile("configs/k8s-prod/node/"+s.name+"/lab.yaml", patches.VM)
+		l.WriteFile("configs/k8s-prod/node/"+s.name+"/volume.yaml", userVolume)
 		// Then one run goes the whole way, from powered off to Ready.
 		if err := s.vm.PowerOff(s.Context()); err != nil {
 			s.Fatal(err)
@@ -110,7 +123,7 @@ func (s *vmSite) resetToMaintenance() {
 	s.enter("sudo provision remove " + vmName + " --cluster k8s-prod --to-maintenance --accept-dhcp")
 	s.enter("provision release " + vmName + " --cluster k8s-prod")
 	s.enter("sudo provision install " + vmName + " --cluster k8s-prod")
-	s.expect(s.ready(taloslab.NextVersion, taloslab.TalosVersion, taloslab.NextVersion))
+	s.expect(s.ready(taloslab.TalosVersion, taloslab.PreviousTalos, taloslab.TalosVersion))
 	s.expectData(false)
 	if s.vm.BMC.PowerOns() != powerOns {
 		s.Error("the VM was power cycled")
@@ -122,10 +135,10 @@ func (s *vmSite) reinstallOnBond() {
 	pod, boots := awaitServing(s.lab, s.kubernetes(), 1), len(s.vm.Boots())
 	s.address = "10.40.41.12"
 	s.lab.SetKeys(vmFile, fmt.Sprintf("talosVersion: %s\nip: %s/24\ngateway: %s\nvlan: %d\nbond: {mode: active-backup, members: [%q, %q]}\n",
-		taloslab.TalosVersion, s.address, taloslab.VLANGateway, taloslab.VLAN, taloslab.FirstMAC, taloslab.SecondMAC))
+		taloslab.PreviousTalos, s.address, taloslab.VLANGateway, taloslab.VLAN, taloslab.FirstMAC, taloslab.SecondMAC))
 	s.enter("provision plan --cluster k8s-prod --node " + vmName + " --reinstall " + vmName)
 	s.enter("sudo provision install --cluster k8s-prod --node " + vmName + " --reinstall " + vmName)
-	s.expect(s.ready(taloslab.TalosVersion, taloslab.TalosVersion))
+	s.expect(s.ready(taloslab.PreviousTalos, taloslab.PreviousTalos))
 	s.expectBoots(boots, "Pxe", "Pxe")
 	s.expectData(false)
 	s.expectEvicted(pod)

@@ -20,23 +20,31 @@ import (
 
 // A boot under TCG takes minutes, so one machine goes through all steps, each from where the last has left it.
 func TestAVirtualMachineIsInstalledUpgradedAndWiped(t *testing.T) {
+	runVM(t, taloslab.VMSpec{Containers: 1, Talos: taloslab.PreviousTalos}, func(s *vmSite) {
+		s.runSteps(
+			vmStep{"the README takes it from powered off to Ready", (*vmSite).install},
+			vmStep{"a broken version is rolled back, although the upgrade was killed during the installation", (*vmSite).killBrokenUpgrade},
+			vmStep{"an upgrade to the next release drains it and keeps the previous version", (*vmSite).upgrade},
+			vmStep{"a reset to maintenance mode keeps the user volume", (*vmSite).resetToMaintenance},
+			vmStep{"a reinstallation keeps the user volume, and moves it to a bond with a VLAN", (*vmSite).reinstallOnBond},
+			vmStep{"an upgrade by PXE keeps its data", (*vmSite).upgradeByPXE},
+			vmStep{"it keeps the contract of the emulator", (*vmSite).runContract},
+		)
+	})
+}
+
+// runVM runs a test in a new user's folder. All machines get the spec's version of Talos, with its version contract.
+func runVM(t *testing.T, spec taloslab.VMSpec, test func(*vmSite)) {
+	t.Helper()
 	if os.Getenv("CLUSTER") != "vm" {
-		t.Skip("left to `make e2e-vm`: the test runs real Talos in QEMU for most of an hour")
+		t.Skip("left to `make e2e-vm`: the test runs real Talos in QEMU for many minutes")
 	}
 	readme := lab.ReadmeCommands(t, "../../README.md", false)
-	taloslab.RunVM(t, 110*time.Minute, func(l *taloslab.Lab, vm *taloslab.VM) {
-		s := &vmSite{T: t, lab: l, vm: vm, readme: readme, address: "10.40.0.12"}
-		for i, step := range vmSteps() {
-			start := time.Now()
-			if i > 0 {
-				s.awaitSettled()
-			}
-			step.run(s)
-			if t.Failed() {
-				t.Fatalf("failed: %s", step.name)
-			}
-			t.Logf("passed in %s: %s", time.Since(start).Round(time.Second), step.name)
-		}
+	taloslab.RunVM(t, spec, 110*time.Minute, func(l *taloslab.Lab, vm *taloslab.VM) {
+		s := &vmSite{T: t, lab: l, vm: vm, readme: readme, containers: spec.Containers}
+		s.name = fmt.Sprintf("node-%02d", spec.Containers+1)
+		s.address = fmt.Sprintf("10.40.0.%d", spec.Containers+11)
+		test(s)
 	})
 }
 
@@ -45,31 +53,37 @@ type vmStep struct {
 	run  func(*vmSite)
 }
 
-func vmSteps() []vmStep {
-	return []vmStep{
-		{"the README takes it from powered off to Ready", (*vmSite).install},
-		{"a broken version is rolled back, although the upgrade was killed during the installation", (*vmSite).killBrokenUpgrade},
-		{"an upgrade drains it and keeps the previous version", (*vmSite).upgrade},
-		{"a reset to maintenance mode keeps the user volume", (*vmSite).resetToMaintenance},
-		{"a reinstallation keeps the user volume, and moves it to a bond with a VLAN", (*vmSite).reinstallOnBond},
-		{"an upgrade by PXE keeps its data", (*vmSite).upgradeByPXE},
-		{"it keeps the contract of the emulator", (*vmSite).runContract},
+func (s *vmSite) runSteps(steps ...vmStep) {
+	s.Helper()
+	for i, step := range steps {
+		start := time.Now()
+		if i > 0 {
+			s.awaitSettled()
+		}
+		step.run(s)
+		if s.Failed() {
+			s.Fatalf("failed: %s", step.name)
+		}
+		s.Logf("passed in %s: %s", time.Since(start).Round(time.Second), step.name)
 	}
 }
 
-// The cluster is node-01, a control plane in container mode, and the VM as its only worker.
+// Beside one container, which is the control plane, the VM is the only worker and has this name.
 const (
 	vmName      = "node-02"
 	vmFile      = "nodes/k8s-prod/" + vmName + ".yaml"
 	talosconfig = "configs/k8s-prod/talosconfig"
 )
 
-// vmSite is the user's folder with that cluster.
+// vmSite is the user's folder with a cluster of containers and the VM.
 type vmSite struct {
 	*testing.T
 	lab    *taloslab.Lab
 	vm     *taloslab.VM
 	readme []string
+	// containers are the first nodes, and control planes. Beside two of them, the VM is the third.
+	containers int
+	name       string
 	// address is where the VM answers now.
 	address string
 }
@@ -125,7 +139,7 @@ type vmState struct {
 
 func (s *vmSite) observe(ctx context.Context) (state vmState, err error) {
 	var node corev1.Node
-	if err := s.kubernetes().Get().Resource("nodes").Name(vmName).Do(ctx).Into(&node); err != nil {
+	if err := s.kubernetes().Get().Resource("nodes").Name(s.name).Do(ctx).Into(&node); err != nil {
 		return state, err
 	}
 	state = vmState{OS: node.Status.NodeInfo.OSImage, Ready: taloslab.NodeReady(node), Cordoned: node.Spec.Unschedulable}

@@ -23,11 +23,11 @@ const upgradeVM = "provision upgrade --cluster k8s-prod --node " + vmName
 // killBrokenUpgrade shows that --continue does not run the installer again. That would delete the running
 // version, and Talos would have nothing to roll back to (I8).
 func (s *vmSite) killBrokenUpgrade() {
-	boots, upgrade := len(s.vm.Boots()), upgradeVM+" --to "+taloslab.BrokenVersion
+	boots, upgrade := len(s.vm.Boots()), upgradeVM+" --to "+taloslab.BrokenTalos
 	s.enter(fmt.Sprintf("%s --yes & until %s 2>/dev/null | grep -q 'installer install'; do kill -0 $! || exit 1; sleep 1; done; kill -9 $!",
 		upgrade, s.talosctlLine("processes")))
 	s.enter("while " + s.talosctlLine("processes") + " 2>/dev/null | grep -q 'installer install'; do sleep 1; done")
-	both := s.ready(taloslab.TalosVersion, taloslab.TalosVersion, taloslab.BrokenVersion)
+	both := s.ready(taloslab.PreviousTalos, taloslab.PreviousTalos, taloslab.BrokenTalos)
 	both.Cordoned = true
 	s.expect(both)
 
@@ -51,10 +51,10 @@ func (s *vmSite) killBrokenUpgrade() {
 // upgrade follows docs/howto/upgrade-talos.md.
 func (s *vmSite) upgrade() {
 	pod, boots := awaitServing(s.lab, s.kubernetes(), 1), len(s.vm.Boots())
-	s.lab.SetKeys("nodes/k8s-prod/_defaults.yaml", "talosVersion: "+taloslab.NextVersion+"\n")
+	s.lab.SetKeys("nodes/k8s-prod/_defaults.yaml", "talosVersion: "+taloslab.TalosVersion+"\n")
 	s.enter(upgradeVM + " --dry-run")
 	s.enter(upgradeVM)
-	s.expect(s.ready(taloslab.NextVersion, taloslab.TalosVersion, taloslab.NextVersion))
+	s.expect(s.ready(taloslab.TalosVersion, taloslab.PreviousTalos, taloslab.TalosVersion))
 	s.expectBoots(boots)
 	s.expectData(true)
 	s.expectEvicted(pod)
@@ -62,9 +62,9 @@ func (s *vmSite) upgrade() {
 
 func (s *vmSite) upgradeByPXE() {
 	boots := len(s.vm.Boots())
-	s.lab.SetKeys(vmFile, "talosVersion: "+taloslab.NextVersion+"\n")
+	s.lab.SetKeys(vmFile, "talosVersion: "+taloslab.TalosVersion+"\n")
 	s.enter("sudo " + upgradeVM + " --method pxe")
-	s.expect(s.ready(taloslab.NextVersion, taloslab.TalosVersion, taloslab.NextVersion))
+	s.expect(s.ready(taloslab.TalosVersion, taloslab.PreviousTalos, taloslab.TalosVersion))
 	s.expectBoots(boots, "Pxe")
 	s.expectData(true)
 }
@@ -75,10 +75,10 @@ func (s *vmSite) runContract() {
 	network := regexp.MustCompile(`\b(ip|bond|vlan)=\S+`).FindAllString(shown, -1)
 	contract.RunMachine(s.T, contract.Machine{
 		Talosconfig: filepath.Join(lab.Folder, talosconfig), Address: netip.MustParseAddr(s.address),
-		Version: taloslab.NextVersion, OtherVersion: taloslab.TalosVersion, BrokenVersion: taloslab.BrokenVersion,
+		Version: taloslab.TalosVersion, OtherVersion: taloslab.PreviousTalos, BrokenVersion: taloslab.BrokenTalos,
 		Installer: taloslab.InstallerImage, BootEntries: s.vm.BootEntries, Poll: time.Second,
 		BootFromNetwork: func(args ...string) {
-			s.vm.BootKernel(taloslab.NextVersion, strings.Join(append(network, taloslab.KernelArgs), " "), args...)
+			s.vm.BootKernel(taloslab.TalosVersion, strings.Join(append(network, taloslab.KernelArgs), " "), args...)
 		},
 	})
 }

@@ -21,24 +21,26 @@ var (
 )
 
 func TestAVirtualMachinesDataDisksAreCleaned(t *testing.T) {
-	if os.Getenv("CLUSTER") != "vm" {
-		t.Skip("left to `make e2e-vm`: the test runs real Talos in QEMU for a quarter of an hour")
+	disks := []taloslab.VMDisk{lvm1, lvm2, ceph1, ceph2, gpt1, mbr1, bystander}
+	for _, version := range []string{taloslab.TalosVersion, taloslab.PreviousTalos} {
+		t.Run(version, func(t *testing.T) {
+			runVM(t, taloslab.VMSpec{Containers: 1, Talos: version, Disks: disks}, (*vmSite).cleanDataDisks)
+		})
 	}
-	readme := lab.ReadmeCommands(t, "../../README.md", false)
-	taloslab.RunVM(t, 60*time.Minute, func(l *taloslab.Lab, vm *taloslab.VM) {
-		s := &vmSite{T: t, lab: l, vm: vm, readme: readme, address: "10.40.0.12"}
-		s.fillDisks()
-		content := s.writeRandom(bystander)
+}
 
-		s.followReadme(s.wipeInMaintenance)
-		s.wipeWhileRunning()
-		s.wipeActiveVolume()
-		s.expectHistory(`[["CEPH-1","zeroes"],["CEPH-2","zeroes"],["GPT-1","fast"],["LVM-1","fast"],["LVM-2","fast"],["MBR-1","fast"]]`)
+func (s *vmSite) cleanDataDisks() {
+	s.fillDisks()
+	content := s.writeRandom(bystander)
 
-		if after, err := os.ReadFile(bystander.File()); err != nil || !bytes.Equal(after, content) {
-			t.Errorf("the disk that no command has named has changed (%v)", err)
-		}
-	}, lvm1, lvm2, ceph1, ceph2, gpt1, mbr1, bystander)
+	s.followReadme(s.wipeInMaintenance)
+	s.wipeWhileRunning()
+	s.wipeActiveVolume()
+	s.expectHistory(`[["CEPH-1","zeroes"],["CEPH-2","zeroes"],["GPT-1","fast"],["LVM-1","fast"],["LVM-2","fast"],["MBR-1","fast"]]`)
+
+	if after, err := os.ReadFile(bystander.File()); err != nil || !bytes.Equal(after, content) {
+		s.Errorf("the disk that no command has named has changed (%v)", err)
+	}
 }
 
 // fillDisks writes nothing but signatures, so a disk without any is all zeroes.
@@ -116,12 +118,16 @@ func (s *vmSite) wipeWhileRunning() {
 	s.wipe("--method zeroes", ceph2)
 }
 
-// wipeActiveVolume needs a reboot, because Talos 1.13 has activated the volume and cannot deactivate it.
+// wipeActiveVolume needs a reboot on Talos 1.13, which has activated the volume and cannot deactivate it.
 func (s *vmSite) wipeActiveVolume() {
-	s.expectRefusal("--disk "+lvm2.Serial, "old-2/osd-block")
+	flags := ""
+	if s.lab.Talos == taloslab.PreviousTalos {
+		s.expectRefusal("--disk "+lvm2.Serial, "old-2/osd-block")
+		flags = "--reboot"
+	}
 	s.awaitSteady()
-	s.wipe("--reboot", lvm2)
-	s.expect(s.ready(taloslab.TalosVersion, taloslab.TalosVersion))
+	s.wipe(flags, lvm2)
+	s.expect(s.ready(s.lab.Talos, s.lab.Talos))
 	if disks := s.talosctl("get disks"); !strings.Contains(disks, lvm2.Serial) || strings.Contains(disks, "dm-0") {
 		s.Errorf("want %s without a mapped device:\n%s", lvm2.Serial, disks)
 	}

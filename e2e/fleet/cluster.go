@@ -92,7 +92,7 @@ func (f *Fleet) writeMachineConfigs() error {
 // its first control plane, and matching versions.
 func (f *Fleet) configInput(cluster string) (*generate.Input, error) {
 	version := f.config.TalosVersion
-	contract, err := config.ParseContractFromVersion(version)
+	contract, err := config.ParseContractFromVersion(orDefault(f.config.Contract, version))
 	if err != nil {
 		return nil, err
 	}

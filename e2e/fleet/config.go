@@ -57,6 +57,8 @@ type Config struct {
 	Profile redfishtest.Profile
 	// TalosVersion is the version in the inventory, by default v1.13.9.
 	TalosVersion string
+	// Contract is the version contract of the machine configs, such as v1.13. The default is that of TalosVersion.
+	Contract string
 	// Releases are the versions that have installers and that the factory lists. If it is empty,
 	// every version has an installer, and there is no list.
 	Releases []string

@@ -63,12 +63,18 @@ func (s *system) refreshComponents() {
 		})),
 	}
 	pods[0].Crashes = pods[0].Crashes || apiServerFails(s.config)
-	if minor, _ := minorOf(s.version); !definesAPIServer(s.config, minor) || s.progress.etcdWasHealthy && len(s.staticPodFailures()) > 0 {
+	minor, _ := minorOf(s.version)
+	pods[1].Crashes = pods[1].Crashes || hasTwoMaskSizes(manager.ExtraArgs(), minor)
+	if !definesAPIServer(s.config, minor) || s.progress.etcdWasHealthy && len(s.staticPodFailures()) > 0 {
 		return
 	}
 	s.wants.Pods = pods
-	// The files include the scheduler's config, so a change of it replaces the API server too (render_config_static_pods.go).
-	s.wants.Pods[0].ConfigFileVersion = s.wants.Pods[2].ConfigVersion
+	// Until Talos 1.13, the version of the files includes the scheduler's config, so a change of it replaces the API server
+	// too (render_config_static_pods.go).
+	s.wants.Pods[0].ConfigFileVersion = "1"
+	if minor < 14 {
+		s.wants.Pods[0].ConfigFileVersion = s.wants.Pods[2].ConfigVersion
+	}
 	var defined []string
 	for i, enabled := range []bool{true, manager.Enabled(), scheduler.Enabled()} {
 		if enabled && s.progress.etcdWasHealthy {
@@ -80,6 +86,12 @@ func (s *system) refreshComponents() {
 		s.wants.Pods[i] = StaticPod{}
 	}
 	s.keepOnly(k8s.NewStaticPod(k8s.NamespaceName, ""), defined)
+}
+
+// hasTwoMaskSizes reports whether the controller manager exits (Kubernetes: setNodeCIDRMaskSizes). Talos 1.14 adds a mask size for
+// each IP family (control_plane_final.go). A real one only exits when it becomes the leader.
+func hasTwoMaskSizes(extra map[string][]string, minor int) bool {
+	return minor >= 14 && extra["node-cidr-mask-size"] != nil && !slices.Equal(extra["allocate-node-cidrs"], []string{"false"})
 }
 
 // versionOf changes a resource and returns its new version.

@@ -46,13 +46,18 @@ func (s *system) staticPodFailures() map[string]string {
 		failures[renderConfigsController] = failure
 	}
 	extra := s.config.K8sAPIServerConfig().ExtraArgs()
-	i := slices.IndexFunc(reservedAPIServerFlags, func(name string) bool { return extra[name] != nil })
+	minor, _ := minorOf(s.version)
+	reserved := reservedAPIServerFlags
+	if minor >= 14 {
+		reserved = append(slices.Clip(reserved), "tls-min-version")
+	}
+	i := slices.IndexFunc(reserved, func(name string) bool { return extra[name] != nil })
 	if i < 0 {
 		return failures
 	}
-	denied := fmt.Sprintf("extra arg %q is not allowed", reservedAPIServerFlags[i])
-	if minor, _ := minorOf(s.version); minor >= 14 { // control_plane_final.go
-		failures[apiServerController] = denied
+	denied := fmt.Sprintf("extra arg %q is not allowed", reserved[i])
+	if minor >= 14 { // control_plane_final.go, and cosi-project/runtime's pkg/controller/generic/transform
+		failures[apiServerController] = joinFailures([]string{fmt.Sprintf("error running transform on %s(%q): %s", k8s.APIServerConfigType, k8s.APIServerID, denied)})
 	} else if s.progress.etcdWasHealthy { // control_plane_static_pod.go
 		failures[staticPodController] = fmt.Sprintf("error updating static pod for %q: %s", k8s.APIServerConfigType, denied)
 	}

@@ -34,20 +34,33 @@ func (l *ringLog) tail(count int) string {
 	return strings.Join((*l)[len(*l)-count:], "")
 }
 
-// The levels of zap's coloured console encoder (Talos: pkg/logging/zap.go).
-const (
-	levelDebug = "\x1b[35mDEBUG\x1b[0m"
-	levelInfo  = "\x1b[34mINFO\x1b[0m"
-	levelError = "\x1b[31mERROR\x1b[0m"
+// logLevel is a level of zap's console encoder, with its colour.
+type logLevel struct {
+	name   string
+	colour int
+}
+
+var (
+	levelDebug = logLevel{"DEBUG", 35}
+	levelInfo  = logLevel{"INFO", 34}
+	levelError = logLevel{"ERROR", 31}
 )
 
+// formatLevel uses the colour until Talos 1.13 (WithColoredLevels in runtime/v1alpha2/v1alpha2_controller.go).
+func (s *system) formatLevel(level logLevel) string {
+	if minor, _ := minorOf(s.version); minor >= 14 {
+		return level.name
+	}
+	return fmt.Sprintf("\x1b[%dm%s\x1b[0m", level.colour, level.name)
+}
+
 // logController adds a line to the log controller-runtime. The caller holds the lock.
-func (s *system) logController(level, controller, message, failure string) {
+func (s *system) logController(level logLevel, controller, message, failure string) {
 	fields := fmt.Sprintf(`"component": "controller-runtime", "controller": %q`, controller)
 	if failure != "" {
 		fields += fmt.Sprintf(`, "error": %q`, failure)
 	}
-	s.controllerLog.add(fmt.Sprintf("%s %s %s {%s}\n", time.Now().UTC().Format("2006-01-02T15:04:05.000Z0700"), level, message, fields))
+	s.controllerLog.add(fmt.Sprintf("%s %s %s {%s}\n", time.Now().UTC().Format("2006-01-02T15:04:05.000Z0700"), s.formatLevel(level), message, fields))
 }
 
 // logTask adds a message of a boot task to the log machined. Only in a container does it have a time

@@ -112,7 +112,11 @@ func (s suite) dryRun() {
 		}
 		return expect(strings.Contains(answer.GetMessages()[0].GetModeDetails(), "tcp_keepalive_time"), true, nil)
 	}))
-	s.must("a dry run announces a reboot", n.send(&request{Data: s.patched(before, rebootPatch), Mode: auto, DryRun: true}, reboot))
+	announced := noReboot
+	if s.isTalos113() {
+		announced = reboot
+	}
+	s.must("a dry run announces the mode", n.send(&request{Data: s.patched(before, rebootPatch), Mode: auto, DryRun: true}, announced))
 	s.keeps("the configs are as before", n.hasConfigs(before, before))
 	s.must("it has not rebooted", sameBoot)
 }
@@ -159,6 +163,9 @@ func (s suite) tryAndKeep() {
 }
 
 func (s suite) changeWithReboot() {
+	if !s.isTalos113() {
+		s.Skip("Talos " + s.Version + " never reboots for a config")
+	}
 	n := s.worker()
 	before := n.original()
 	after := s.patched(before, rebootPatch)
@@ -176,11 +183,39 @@ func (s suite) changeWithReboot() {
 	s.eventually("it is ready", n.ready)
 	s.must("it runs the config", n.has(config.ActiveID, after))
 
+	rebooted = n.rebooted(true)
+	s.must("auto takes the old one with a reboot", n.send(&request{Data: before, Mode: auto}, reboot))
+	s.eventually("it has rebooted", rebooted)
+	s.eventually("it is ready", n.ready)
+}
+
+func (s suite) changeWithoutReboot() {
+	if s.isTalos113() {
+		s.Skip("Talos " + s.Version + " reboots for such a change")
+	}
+	n := s.worker()
+	before := n.original()
+	after := s.patched(before, rebootPatch)
 	sameBoot := n.rebooted(false)
-	s.must("stage the old one", n.send(&request{Data: before, Mode: staged}, staged))
-	s.keeps("it is stored and not active", n.hasConfigs(after, before))
+	s.must("the mode REBOOT is refused", n.call(func(ctx context.Context, c *client.Client) error {
+		_, err := c.ApplyConfiguration(ctx, &request{Data: after, Mode: reboot})
+		return expect(client.StatusCode(err), codes.Unimplemented, nil)
+	}))
+	s.must("nothing has changed", n.hasConfigs(before, before))
+	s.must("auto takes it", n.send(&request{Data: after, Mode: auto}, noReboot))
+	s.eventually("it is active and stored", n.hasConfigs(after, after))
+	s.keeps("it has not rebooted", sameBoot)
+}
+
+func (s suite) stagedChange() {
+	n := s.worker()
+	before := n.original()
+	after := s.patched(before, livePatch)
+	sameBoot := n.rebooted(false)
+	s.must("stage it", n.send(&request{Data: after, Mode: staged}, staged))
+	s.keeps("it is stored and not active", n.hasConfigs(before, after))
 	s.must("it has not rebooted", sameBoot)
 	n.reboot()
 	s.eventually("it is ready", n.ready)
-	s.must("it runs the staged config", n.has(config.ActiveID, before))
+	s.must("it runs the staged config", n.has(config.ActiveID, after))
 }

@@ -1,5 +1,5 @@
 // Package contract says what a running Talos cluster does, as tests that know only the Talos API and the
-// Kubernetes API. They run against real Talos 1.13 in e2e/cluster, and against the emulator in this package.
+// Kubernetes API. They run against real Talos 1.13 and 1.14 in e2e/cluster, and against the emulator in this package.
 // RunMachine does the same for one machine with a disk, which real Talos has only in QEMU.
 // If the two differ, the emulator is wrong.
 package contract
@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,12 +17,16 @@ import (
 
 // Cluster is a ready cluster with v1alpha1 configs. The tests leave it with one member of etcd.
 type Cluster struct {
+	// Version is the one of Talos on all nodes, such as v1.14.1.
+	Version string
 	// Talosconfig is the path of the administrator's.
 	Talosconfig string
 	// ControlPlanes are three, and share the VIP. The tests need one of the Workers.
 	ControlPlanes, Workers []netip.Addr
 	// VIP is the endpoint of the Kubernetes API.
 	VIP netip.Addr
+	// CNIManifest is the URL of a manifest that the control planes can download.
+	CNIManifest string
 	// NoKubernetes skips what needs the Kubernetes API.
 	NoKubernetes bool
 	// Poll is the time between two looks. What must not happen is watched for ten of them.
@@ -42,7 +47,9 @@ func Run(t *testing.T, c Cluster) {
 		{"ALiveChangeIsActiveAndStoredWithoutAReboot", suite.liveChange},
 		{"ATriedConfigIsNotStoredAndIsRolledBack", suite.tryAndRollBack},
 		{"ATriedConfigStaysIfItIsAppliedAgain", suite.tryAndKeep},
-		{"AChangeThatNeedsARebootIsRefusedOrRebootsOrIsStaged", suite.changeWithReboot},
+		{"AChangeThatNeedsARebootIsRefusedOrRebootsUntilTalos113", suite.changeWithReboot},
+		{"AChangeThatNeedsARebootIsTakenWithoutOneSinceTalos114", suite.changeWithoutReboot},
+		{"AStagedConfigIsActiveAfterAReboot", suite.stagedChange},
 		{"ARefusedLabelOrTaintKeepsLaterOnesOut", suite.labelsAndTaints},
 		{"ManifestsAreCreatedOnceAndNeverUpdated", suite.manifests},
 		{"TheHealthCheckSkipsNodeReadinessWithoutACNI", suite.healthWithoutCNI},
@@ -50,7 +57,7 @@ func Run(t *testing.T, c Cluster) {
 		{"AControlPlaneIsReadyWithoutAnyStaticPodStatus", suite.readyWithoutStatuses},
 		{"AKubeletRestartMovesTheVIP", suite.kubeletRestartMovesVIP},
 		{"ACrashingAPIServerKeepsTheVIPUntilItIsRepaired", suite.crashingAPIServer},
-		{"ADisabledSchedulerHasNoStaticPodAndReplacesTheAPIServer", suite.disabledScheduler},
+		{"ADisabledSchedulerHasNoStaticPodAndReplacesTheAPIServerUntilTalos113", suite.disabledScheduler},
 		{"AKubeletTypoFailsItsControllerUntilItIsReverted", suite.kubeletTypo},
 		{"AReservedAPIServerFlagFailsItsControllerUntilItIsReverted", suite.reservedFlag},
 		{"AnAuditPolicyTypoFailsItsControllerUntilItIsReverted", suite.auditPolicyTypo},
@@ -70,6 +77,8 @@ type suite struct {
 	*testing.T
 	Cluster
 }
+
+func (s suite) isTalos113() bool { return strings.HasPrefix(s.Version, "v1.13.") }
 
 // look is one observation. It returns an error if something is not as it should be.
 type look func(context.Context) error

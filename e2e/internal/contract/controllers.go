@@ -18,8 +18,14 @@ import (
 )
 
 // controllerLine matches the start or the failure of a controller: time, event, name and quoted error.
-var controllerLine = regexp.MustCompile(`(?m)^(\S+) \x1b\[\d+m[A-Z]+\x1b\[0m controller (starting|failed) ` +
-	`\{"component": "controller-runtime", "controller": "([^"]+)"(?:, "error": (".*"))?\}$`)
+func (s suite) controllerLine() *regexp.Regexp {
+	level := `[A-Z]+`
+	if s.isTalos113() {
+		level = `\x1b\[\d+m` + level + `\x1b\[0m`
+	}
+	return regexp.MustCompile(`(?m)^(\S+) ` + level + ` controller (starting|failed) ` +
+		`\{"component": "controller-runtime", "controller": "([^"]+)"(?:, "error": (".*"))?\}$`)
+}
 
 // failures returns how often a controller has failed in a row with this error, up to the end of the log.
 // It is 0 after a start that has not failed.
@@ -35,7 +41,7 @@ func (n node) failures(ctx context.Context, controller, want string) (count int,
 		return unlessEOF(err)
 	})(ctx)
 	failed := false
-	for _, line := range controllerLine.FindAllStringSubmatch(log.String(), -1) {
+	for _, line := range n.controllerLine().FindAllStringSubmatch(log.String(), -1) {
 		if line[3] != controller {
 			continue
 		}
@@ -99,8 +105,14 @@ func (s suite) kubeletTypo() {
 func (s suite) reservedFlag() {
 	n := s.controlPlanes()[0]
 	n.awaitWorking()
-	n.failsUntilReverted(`cluster: {apiServer: {extraArgs: {service-account-key-file: /var/key}}}`, "k8s.ControlPlaneStaticPodController",
-		`error updating static pod for "APIServerConfigs.kubernetes.talos.dev": extra arg "service-account-key-file" is not allowed`, n.hasPods(allPods))
+	const denied = `extra arg "service-account-key-file" is not allowed`
+	controller := "k8s.ControlPlaneAPIServerFinalController"
+	failure := "1 error occurred:\n\t* " + `error running transform on APIServerConfigs.kubernetes.talos.dev("kube-apiserver"): ` + denied + "\n\n"
+	if s.isTalos113() {
+		controller = "k8s.ControlPlaneStaticPodController"
+		failure = `error updating static pod for "APIServerConfigs.kubernetes.talos.dev": ` + denied
+	}
+	n.failsUntilReverted(`cluster: {apiServer: {extraArgs: {service-account-key-file: /var/key}}}`, controller, failure, n.hasPods(allPods))
 	n.awaitWorking()
 }
 

@@ -2,6 +2,9 @@ package contract_test
 
 import (
 	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -18,21 +21,42 @@ import (
 
 func TestTheEmulatorKeepsTheContractOfTalos(t *testing.T) {
 	t.Parallel()
-	contract.Run(t, emulate(t, false))
+	forEachVersion(t, func(t *testing.T, version string) { contract.Run(t, emulate(t, version, false)) })
 }
 
 func TestTheEmulatorKeepsTheContractWithARealKubernetesAPI(t *testing.T) {
 	t.Parallel()
 	kubeapi.Need(t)
-	contract.Run(t, emulate(t, true))
+	forEachVersion(t, func(t *testing.T, version string) { contract.Run(t, emulate(t, version, true)) })
+}
+
+// These are the versions that e2e/cluster runs for real.
+const (
+	previous = "v1.13.9"
+	current  = "v1.14.1"
+)
+
+func forEachVersion(t *testing.T, test func(t *testing.T, version string)) {
+	t.Helper()
+	for _, version := range []string{previous, current} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			test(t, version)
+		})
+	}
 }
 
 func TestTheEmulatorKeepsTheContractOfAMachine(t *testing.T) {
 	t.Parallel()
+	forEachVersion(t, runMachine)
+}
+
+func runMachine(t *testing.T, version string) {
+	t.Helper()
 	const broken = "v1.13.11"
 	dir := t.TempDir()
 	f := startReady(t, fleet.Config{
-		Dir: dir, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}},
+		Dir: dir, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}, TalosVersion: version,
 		InstallTime: 200 * time.Millisecond, Adjust: func(m *fleet.Machine) { m.Faults.BrokenVersion = broken },
 	})
 	m := f.Machines()[1]
@@ -45,13 +69,13 @@ func TestTheEmulatorKeepsTheContractOfAMachine(t *testing.T) {
 			if err := m.PowerOff(t.Context()); err != nil {
 				t.Error(err)
 			}
-			bootFromNetwork(t, m, args)
+			bootFromNetwork(t, m, version, args)
 		},
 	})
 }
 
 // bootFromNetwork stands in for the firmware and the boot services, until the test ends.
-func bootFromNetwork(t *testing.T, m *fleet.Machine, args []string) {
+func bootFromNetwork(t *testing.T, m *fleet.Machine, version string, args []string) {
 	var power sync.WaitGroup
 	t.Cleanup(power.Wait)
 	power.Go(func() {
@@ -71,13 +95,13 @@ func bootFromNetwork(t *testing.T, m *fleet.Machine, args []string) {
 	})
 }
 
-const version = "v1.13.9"
-
 // startReady returns a fleet whose clusters are installed and ready.
 func startReady(t *testing.T, config fleet.Config) *fleet.Fleet {
 	t.Helper()
 	needs.Fleet(t)
-	config.Network, config.TalosVersion, config.MachineConfigs, config.Installed = loopback.Reserve(t, 100, 249), version, true, true
+	config.Network = loopback.Reserve(t, 100, 249)
+	config.Contract = "v1.13"
+	config.MachineConfigs, config.Installed = true, true
 	f, err := fleet.Start(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
@@ -95,17 +119,21 @@ func startReady(t *testing.T, config fleet.Config) *fleet.Fleet {
 	return f
 }
 
-func emulate(t *testing.T, kubernetes bool) contract.Cluster {
+func emulate(t *testing.T, version string, kubernetes bool) contract.Cluster {
 	t.Helper()
 	const lag = 300 * time.Millisecond
 	dir := t.TempDir()
 	f := startReady(t, fleet.Config{
-		Dir: dir, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}, Kubernetes: kubernetes, VIP: true,
+		Dir: dir, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}, Kubernetes: kubernetes, VIP: true, TalosVersion: version,
 		Lags: talosnode.Lags{StaticPod: lag, MirrorPod: lag, VIPLease: lag},
 	})
+	manifests := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: cni, namespace: kube-system}\n")
+	}))
+	t.Cleanup(manifests.Close)
 	c := contract.Cluster{
 		Talosconfig: filepath.Join(dir, "configs", "prod", "talosconfig"), VIP: f.Endpoint("prod").Addr(),
-		NoKubernetes: !kubernetes, Poll: 20 * time.Millisecond,
+		Version: version, CNIManifest: manifests.URL, NoKubernetes: !kubernetes, Poll: 20 * time.Millisecond,
 	}
 	for _, m := range f.Machines() {
 		if m.Role == fleet.RoleControlPlane {

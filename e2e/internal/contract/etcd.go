@@ -96,7 +96,7 @@ func (n node) stores(version string) look {
 	return func(context.Context) error { return expect(n.member().GetStorageVersion(), version, nil) }
 }
 
-// etcdDowngrade does what the plan advises before a downgrade of Talos. The members keep running etcd 3.6.
+// etcdDowngrade does what the plan advises before a downgrade of Talos. The members keep running their etcd.
 func (s suite) etcdDowngrade() {
 	all := s.controlPlanes()
 	enable := func(version string) look {
@@ -105,13 +105,18 @@ func (s suite) etcdDowngrade() {
 			return err
 		})
 	}
-	s.must("two minor versions are refused", func(ctx context.Context) error { return expect(enable("3.4")(ctx) != nil, true, nil) })
-	for _, n := range all {
-		s.eventually("its storage has the version of its etcd", n.stores("3.6.0"))
+	minor := 7
+	if s.isTalos113() {
+		minor = 6
 	}
-	s.must("one member enables the downgrade", enable("3.5"))
+	older := func(by int) string { return fmt.Sprintf("3.%d", minor-by) }
+	s.must("two minor versions are refused", func(ctx context.Context) error { return expect(enable(older(2))(ctx) != nil, true, nil) })
 	for _, n := range all {
-		s.eventually("its storage has the older version", n.stores("3.5.0"))
+		s.eventually("its storage has the version of its etcd", n.stores(older(0)+".0"))
+	}
+	s.must("one member enables the downgrade", enable(older(1)))
+	for _, n := range all {
+		s.eventually("its storage has the older version", n.stores(older(1)+".0"))
 	}
 }
 

@@ -42,22 +42,35 @@ func (n node) healthSays(want ...string) look {
 func (s suite) healthWithoutCNI() {
 	n := s.controlPlanes()[0]
 	const podsReady = "all control plane components to be ready: OK"
-	s.eventually("the nodes are checked", n.healthSays(podsReady, "all k8s nodes to report ready: OK"))
+	const checked, skipped = "all k8s nodes to report ready: OK", "all k8s nodes to report ready: SKIP"
+	before := n.original()
 
-	config, err := configloader.NewFromBytes(n.original())
+	n.apply(s.withCNI(before, &v1alpha1.CNIConfig{CNIName: constants.NoneCNI}))
+	s.eventually("the nodes are skipped", n.healthSays(podsReady, skipped, "coredns to report ready: SKIP"))
+
+	custom := skipped // since Talos 1.14, only Flannel counts as a CNI
+	if s.isTalos113() {
+		custom = checked
+	}
+	n.apply(s.withCNI(before, &v1alpha1.CNIConfig{CNIName: constants.CustomCNI, CNIUrls: []string{s.CNIManifest}}))
+	s.eventually("a custom CNI gets "+custom, n.healthSays(podsReady, custom))
+}
+
+func (s suite) withCNI(data []byte, cni *v1alpha1.CNIConfig) []byte {
+	s.Helper()
+	config, err := configloader.NewFromBytes(data)
 	if err == nil { // a merged patch would keep the URLs of a custom CNI
 		config, err = config.PatchV1Alpha1(func(c *v1alpha1.Config) error {
-			c.ClusterConfig.ClusterNetwork.CNI = &v1alpha1.CNIConfig{CNIName: constants.NoneCNI} //nolint:staticcheck // the form of Talos 1.13
+			c.ClusterConfig.ClusterNetwork.CNI = cni //nolint:staticcheck // the form of Talos 1.13
 			return nil
 		})
 	}
 	if err != nil {
 		s.Fatal(err)
 	}
-	data, err := config.Bytes()
+	data, err = config.Bytes()
 	if err != nil {
 		s.Fatal(err)
 	}
-	n.apply(data)
-	s.eventually("the nodes are skipped", n.healthSays(podsReady, "all k8s nodes to report ready: SKIP", "coredns to report ready: SKIP"))
+	return data
 }

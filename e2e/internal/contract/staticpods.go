@@ -170,11 +170,13 @@ func (s suite) disabledScheduler() {
 		return err
 	})
 	n.apply(s.patched(n.original(), `machine: {controlPlane: {scheduler: {disabled: true}}}`))
-	s.eventually("the API server has a new definition", func(ctx context.Context) error {
+	redefined := func(ctx context.Context) error {
 		after, err := n.configFileVersion(ctx)
-		return expect(after != before, true, err)
-	})
+		return expect(after != before, s.isTalos113(), err)
+	}
+	s.eventually("the API server has a new definition until Talos 1.13", redefined)
 	s.eventually("two static pods are left", n.hasPods(pods{k8s.APIServerID: true, k8s.ControllerManagerID: true}))
+	s.must("since Talos 1.14 it keeps its definition", redefined)
 	s.eventually("it is ready", n.ready)
 	s.must("the pod is not defined", func(ctx context.Context) error {
 		_, err := get[*k8s.StaticPod](ctx, n, k8s.SchedulerID)

@@ -1,8 +1,8 @@
 package taloslab
 
 import (
+	"cmp"
 	"context"
-	_ "embed"
 	"fmt"
 	"net"
 	"net/netip"
@@ -17,14 +17,6 @@ import (
 	"github.com/talos-provision/provision/e2e/internal/lab"
 )
 
-// BarePatch is the config patch that every node of the lab needs. It leaves the CNI alone.
-//
-//go:embed patch.yaml
-var BarePatch string
-
-// Patch adds to BarePatch that every node has a bridge CNI already. With "none", nobody would wait for Ready.
-var Patch = strings.Replace(BarePatch, "\ncluster:\n", "\ncluster:\n  network: {cni: {name: custom, urls: ['http://"+registryAddress+"/cni.yaml']}}\n", 1)
-
 // StartTimeout limits each step of starting a cluster, on a busy host.
 const StartTimeout = 15 * time.Minute
 
@@ -38,8 +30,10 @@ type Spec struct {
 	Containers bool
 	// TwoNetworks gives each machine a second address, which etcd advertises. The controller cannot reach it.
 	TwoNetworks bool
-	// Patch is a further config patch for all nodes.
-	Patch string
+	// Contract is the version contract of the machine configs. The default is that of the lab's Talos.
+	Contract string
+	// Patch is a further config patch for all nodes, and ControlPlanePatch one for the control planes.
+	Patch, ControlPlanePatch string
 }
 
 // Cluster is a cluster that has been Ready. It runs OldKubernetes.
@@ -62,6 +56,7 @@ type Cluster struct {
 // StartCluster follows Talos' guide: talosctl generates the configs, applies them and bootstraps etcd.
 func (l *Lab) StartCluster(spec Spec) *Cluster {
 	l.t.Helper()
+	spec.Contract = cmp.Or(spec.Contract, l.Contract())
 	folder := filepath.Join(lab.Folder, spec.Name)
 	c := &Cluster{Spec: spec, lab: l, Talosconfig: folder + "/talosconfig", Kubeconfig: folder + "/kubeconfig"}
 	if spec.Containers {
@@ -78,7 +73,7 @@ func (l *Lab) StartCluster(spec Spec) *Cluster {
 
 // BootImage writes Talos to the empty disk of a machine that is off, and starts it into maintenance mode.
 func (c *Cluster) BootImage(m *fleet.Machine) {
-	c.lab.check(writeImage(m, fleet.VanillaSchematic))
+	c.lab.check(c.lab.writeImage(m, fleet.VanillaSchematic))
 	c.lab.check(m.PowerOn(c.lab.t.Context(), redfishtest.Boot{}))
 }
 
@@ -160,18 +155,28 @@ func (c *Cluster) role(i int) string {
 
 // generate writes controlplane.yaml, worker.yaml and the talosconfig.
 func (c *Cluster) generate() {
-	c.lab.WriteFile(c.Name+"/lab.patch.yaml", Patch)
-	flags := "--config-patch @lab.patch.yaml"
-	if c.Patch != "" {
-		c.lab.WriteFile(c.Name+"/test.patch.yaml", c.Patch)
-		flags += " --config-patch @test.patch.yaml"
-	}
+	patches := c.lab.Patches(c.Contract)
+	flags := c.patchFlag("--config-patch", "container", patches.Container) +
+		c.patchFlag("--config-patch", "test", c.Patch) +
+		c.patchFlag("--config-patch-control-plane", "controlplane", patches.ControlPlane) +
+		c.patchFlag("--config-patch-control-plane", "cni", patches.CNI) +
+		c.patchFlag("--config-patch-control-plane", "test-controlplane", c.ControlPlanePatch)
 	endpoints := make([]string, 0, c.ControlPlanes)
 	for _, n := range c.Nodes[:c.ControlPlanes] {
 		endpoints = append(endpoints, n.Address.String())
 	}
-	c.Type(fmt.Sprintf("talosctl gen config %s https://%s:6443 --talos-version %s --kubernetes-version %s --install-disk %s --install-image %s %s && talosctl config endpoint %s",
-		c.Name, c.Endpoint, TalosVersion, OldKubernetes, Disk, InstallerImage(TalosVersion), flags, strings.Join(endpoints, " ")), StartTimeout)
+	c.Type(fmt.Sprintf("talosctl gen config %s https://%s:6443 --talos-version %s --kubernetes-version %s --install-disk %s --install-image %s%s && talosctl config endpoint %s",
+		c.Name, c.Endpoint, c.Contract, OldKubernetes, Disk, InstallerImage(c.lab.Talos), flags, strings.Join(endpoints, " ")), StartTimeout)
+}
+
+// patchFlag writes a patch into the cluster's folder, and returns the flag for it. An empty patch has none.
+func (c *Cluster) patchFlag(flag, name, patch string) string {
+	if patch == "" {
+		return ""
+	}
+	file := name + ".patch.yaml"
+	c.lab.WriteFile(c.Name+"/"+file, patch)
+	return " " + flag + " @" + file
 }
 
 // Type enters a line in the cluster's folder, with its talosconfig, and returns what the terminal showed.

@@ -2,15 +2,17 @@
 # Builds and downloads the programs of the Talos lab into
 # ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/taloslab:
 #
-#   talos/       machined, init, the installer, containerd and its shim, built from modules/talos
-#   etcd/        etcd, built from modules/etcd
+#   talos/       a folder for each version, with machined, init and the installer
+#   etcd/        a folder for each minor version, with the etcd that a version of Talos runs
+#   containerd/  containerd and its shim
 #   runtime/     runc and the CNI plugins of conda-forge
 #   kubernetes/  a folder for each version, with the control plane and the kubelet of conda-forge
 #   base/        a file tree with this Debian's glibc, busybox and mount, for nodes and images
 #
-# With the argument vm, it adds what a virtual machine needs:
+# Without an argument, it builds only the product's default version of Talos. The argument "previous" adds
+# the minor version before that. The argument "vm" adds it too, and what a virtual machine needs:
 #
-#   releases/    a folder for each further version, with the same source of Talos under that tag
+#   talos/       one more version, which is the source of the previous one under another tag
 #   debian/      a kernel, systemd-boot, and in root/ the modules and programs that Talos calls
 #
 # Each folder has a stamp of its inputs, and is made again when they change. Run e2e/deps.sh first.
@@ -20,8 +22,11 @@ cd "$(dirname "$0")"
 CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/taloslab
 RUNTIME=(runc=1.4.1 cni-plugins=1.3.0 libseccomp)
 KUBERNETES=(1.33.4 1.34.3)
-RELEASES=(v1.13.10 v1.13.11)
-# Talos 1.13 is written for this kernel series, and for a newer udev and xfsprogs than Debian 12 has.
+# versions.go has the same versions.
+TALOS=v1.14.1
+PREVIOUS_TALOS=v1.13.9
+BROKEN_TALOS=v1.13.11
+# Talos 1.13 and 1.14 are written for this kernel series, and for a newer udev and xfsprogs than Debian 12 has.
 KERNEL=6.18
 SUITE=trixie
 PACKAGES=(systemd-boot-efi udev kmod xfsprogs lvm2 libc6 libacl1 libaio1t64 libaudit1 libblkid1 libbsd0 libcap-ng0 libcap2 libcrypt1
@@ -48,19 +53,24 @@ ensure() {
 
 # compile MODULE FOLDER LDFLAGS PACKAGE... uses the flags of `make build`, so that shared packages are compiled once.
 compile() {
+	say "building ${2#"$CACHE"/} from e2e/internal/taloslab/modules/$1, which takes minutes the first time"
 	CGO_ENABLED=0 go build -C "modules/$1" -trimpath -buildvcs=false -tags no_btrfs,no_devmapper,no_zfs -ldflags "-s -w $3" -o "$2/" "${@:4}"
 }
 
-build() {
-	say "building the tools of e2e/internal/taloslab/modules/$1, which takes minutes the first time"
-	compile "$1" "$2" '' tool
-}
-
-release() {
-	say "linking Talos as $1"
-	compile talos "$2" "-X github.com/siderolabs/talos/pkg/machinery/gendata.VersionTag=$1" \
+# talos MODULE TAG FOLDER
+talos() {
+	compile "$1" "$3" "-X github.com/siderolabs/talos/pkg/machinery/gendata.VersionTag=$2" \
 		github.com/siderolabs/talos/{internal/app/machined,internal/app/init,cmd/installer}
 }
+
+# etcd MODULE FOLDER
+etcd() { compile "$1" "$2" '' go.etcd.io/etcd/server/v3; }
+
+# containerd MODULE FOLDER
+containerd() { compile "$1" "$2" '' github.com/containerd/containerd/v2/cmd/{containerd,containerd-shim-runc-v2}; }
+
+# ensure_built FOLDER FUNCTION MODULE [TAG]
+ensure_built() { ensure "$1" "$(cat "modules/$3/go.mod")" "${@:2}"; }
 
 # conda FOLDER 'FILE...' PACKAGE... takes files out of packages.
 conda() {
@@ -142,9 +152,16 @@ flock 9
 ensure runtime "${RUNTIME[*]}" runtime
 for version in "${KUBERNETES[@]}"; do ensure "kubernetes/v$version" "$version" kubernetes "$version"; done
 ensure base "${RUNTIME[*]} ${KUBERNETES[*]}" base
-for module in talos etcd; do ensure $module "$(cat modules/$module/go.mod)" build $module; done
+ensure_built "talos/$TALOS" talos talos-1.14 $TALOS
+ensure_built etcd/3.7 etcd talos-1.14
+# containerd 2.3 does not compile with the CRI API that Talos 1.14 requires.
+ensure_built containerd containerd talos-1.13
+if [ "${1:-}" = previous ] || [ "${1:-}" = vm ]; then
+	ensure_built etcd/3.6 etcd etcd-3.6
+	ensure_built "talos/$PREVIOUS_TALOS" talos talos-1.13 $PREVIOUS_TALOS
+fi
 if [ "${1:-}" = vm ]; then
 	ensure debian "$KERNEL $SUITE ${PACKAGES[*]}" debian
-	for version in "${RELEASES[@]}"; do ensure "releases/$version" "$(cat modules/talos/go.mod)" release "$version"; done
+	ensure_built "talos/$BROKEN_TALOS" talos talos-1.13 $BROKEN_TALOS
 fi
 say "Talos lab: $CACHE"

@@ -9,6 +9,8 @@
 package taloslab
 
 import (
+	"fmt"
+	"net"
 	"net/url"
 	"os"
 	"os/exec"
@@ -24,13 +26,6 @@ import (
 	"github.com/talos-provision/provision/internal/s3server"
 )
 
-// The versions that deps.sh provides.
-const (
-	TalosVersion  = "v1.13.9"
-	OldKubernetes = "v1.33.4"
-	NewKubernetes = "v1.34.3"
-)
-
 const (
 	// router is the test process on the bridge. It is the nodes' gateway and their registry.
 	router = "10.40.0.1"
@@ -41,9 +36,11 @@ const (
 	nodeIDs  = 1 << 17
 )
 
-// Lab is a lab with the means to run Talos. The user has talosctl in the PATH.
+// Lab is a lab with the means to run Talos. The user has talosctl and kubectl in the PATH.
 type Lab struct {
 	*lab.Lab
+	// Talos is the version that containers run.
+	Talos string
 	// NoCNI makes nodes boot without the lab's CNI config. Their kubelets are not Ready until a pod writes one.
 	NoCNI bool
 
@@ -63,15 +60,21 @@ type Lab struct {
 // Run runs test in a new lab, and removes all that the lab has made, also if the test is killed.
 func Run(t testing.TB, limit time.Duration, test func(*Lab)) {
 	t.Helper()
-	run(t, limit, "etcd", "make deps", test)
+	run(t, TalosVersion, limit, "containerd", "make deps", test)
+}
+
+// RunVersion is Run with TalosVersion or PreviousTalos.
+func RunVersion(t testing.TB, talos string, limit time.Duration, test func(*Lab)) {
+	t.Helper()
+	run(t, talos, limit, "talos/"+talos, "make deps-cluster", test)
 }
 
 // run needs the folders of deps.sh up to the last one, which the command provides.
-func run(t testing.TB, limit time.Duration, last, command string, test func(*Lab)) {
+func run(t testing.TB, talos string, limit time.Duration, last, command string, test func(*Lab)) {
 	t.Helper()
 	lab.RunFor(t, limit, func(files string) { prepare(t, files, last, command) }, func(inner *lab.Lab) {
-		l := &Lab{Lab: inner, t: t, programs: inner.Files + "/programs", cgroup: inner.Files + "/cgroup"}
-		l.Shell("install " + l.Files + "/talosctl " + lab.Bin)
+		l := &Lab{Lab: inner, Talos: talos, t: t, programs: inner.Files + "/programs", cgroup: inner.Files + "/cgroup"}
+		l.Shell(fmt.Sprintf("install %[1]s/talosctl %[1]s/kubectl %s", l.Files, lab.Bin))
 		debug.SetGCPercent(20) // the heap is mostly the registry's layers
 		l.makeRoot()
 		l.serveRegistry(registryAddress, l.writeProgram)
@@ -89,7 +92,10 @@ func prepare(t testing.TB, files, last, command string) {
 	if _, err := os.Stat(filepath.Join(programs, last+".stamp")); err != nil {
 		needs.Lacking(t, "the programs of the Talos lab are missing: run `%s`", command)
 	}
-	for name, target := range map[string]string{"programs": programs, "talosctl": needs.Cached(t, "talosctl"), "cgroup": makeCgroup(t, files)} {
+	for name, target := range map[string]string{
+		"programs": programs, "talosctl": needs.Cached(t, "talosctl"), "kubectl": needs.Cached(t, "kubectl"),
+		"cgroup": makeCgroup(t, files),
+	} {
 		if err := os.Symlink(target, filepath.Join(files, name)); err != nil {
 			t.Fatal(err)
 		}
@@ -104,6 +110,14 @@ func prepare(t testing.TB, files, last, command string) {
 
 // StartS3 starts an S3 server that the controller's host can reach.
 func (l *Lab) StartS3() *s3server.Server { return s3server.StartAt(l.t, router) }
+
+// Listen opens a TCP port on the router. The caller closes it.
+func (l *Lab) Listen(address string) net.Listener {
+	l.t.Helper()
+	listener, err := new(net.ListenConfig).Listen(l.t.Context(), "tcp", address)
+	l.check(err)
+	return listener
+}
 
 // showConsoles logs the end of each node's console if the test has failed.
 func (l *Lab) showConsoles() {

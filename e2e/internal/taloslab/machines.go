@@ -38,7 +38,7 @@ type Rack struct {
 // has the same MACs and VIP, so the earlier one must be closed.
 func (l *Lab) StartRack(machines int) *Rack {
 	l.t.Helper()
-	return l.startRack(machines, []string{TalosVersion}, nil)
+	return l.startRack(machines, []string{l.Talos}, nil)
 }
 
 func (l *Lab) startRack(machines int, releases []string, bootFile func(version, name string) ([]byte, error)) *Rack {
@@ -91,8 +91,8 @@ func (n *Node) runOn(ctx context.Context, m *fleet.Machine, booted fleet.Booted)
 		if n.Config() == nil {
 			b.address = n.Address // as if DHCP had a reservation
 		}
-	case booted.Version != TalosVersion:
-		return false, fmt.Errorf("it has booted Talos %s, and the lab has only %s", booted.Version, TalosVersion)
+	case booted.Version != n.lab.Talos:
+		return false, fmt.Errorf("it has booted Talos %s, and the lab has only %s", booted.Version, n.lab.Talos)
 	case slices.Contains(strings.Fields(booted.Cmdline), constants.KernelParamWipe+"=system"):
 		// Container mode lacks the phase wipeDisks, which ends with a reboot (v1alpha1_sequencer.go).
 		return true, errors.Join(n.wipe(), m.Disk.Wipe())
@@ -113,7 +113,7 @@ func (n *Node) runOn(ctx context.Context, m *fleet.Machine, booted fleet.Booted)
 	case h.wipeEphemeral.Load():
 		err = errors.Join(err, n.WipeEphemeral())
 	case h.installed.Load():
-		err = errors.Join(err, writeImage(m, b.schematic))
+		err = errors.Join(err, n.lab.writeImage(m, b.schematic))
 	}
 	return reboot || h.reboot.Load(), err
 }
@@ -130,6 +130,6 @@ func (l *Lab) forgetMAC(address netip.Addr) error {
 }
 
 // writeImage makes the machine's firmware find Talos on the disk.
-func writeImage(m *fleet.Machine, schematic string) error {
-	return m.Disk.Update(func(d *talosnode.DiskState) { d.Device, d.Version, d.Schematic = Disk, TalosVersion, schematic })
+func (l *Lab) writeImage(m *fleet.Machine, schematic string) error {
+	return m.Disk.Update(func(d *talosnode.DiskState) { d.Device, d.Version, d.Schematic = Disk, l.Talos, schematic })
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path"
@@ -23,6 +22,9 @@ import (
 
 const registryAddress = router + ":5000"
 
+// CNIManifest stands in for the manifest of a CNI.
+const CNIManifest = "http://" + registryAddress + "/cni.yaml"
+
 // WorkloadImage runs until it is stopped.
 const WorkloadImage = "registry.k8s.io/pause:3.10.1"
 
@@ -36,7 +38,7 @@ func (l *Lab) writeProgram(layer *layerWriter, name, tag string) error {
 	file := "usr/local/bin/" + name
 	switch _, err := os.Stat(filepath.Join(l.programs, "kubernetes", tag)); {
 	case name == "etcd":
-		return layer.copyFile(file, l.programs+"/etcd/server")
+		return layer.copyFile(file, filepath.Join(l.programs, "etcd", minorOf(strings.TrimPrefix(tag, "v")), "server"))
 	case name == "pause", name == "kube-proxy" && err == nil: // the lab has no Services
 		return layer.addFile(file, []byte("#!/bin/sh\n"+idle+"\n"))
 	}
@@ -64,8 +66,7 @@ func (l *Lab) serveRegistry(address string, source imageSource) {
 			w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "var/run/", Mode: 0o755}), w.addLink("run", "var/run"))
 	})
 	l.check(err)
-	listener, err := new(net.ListenConfig).Listen(l.t.Context(), "tcp", address)
-	l.check(err)
+	listener := l.Listen(address)
 	mux := http.NewServeMux()
 	mux.Handle("GET /v2/", r)
 	mux.HandleFunc("GET /cni.yaml", func(w http.ResponseWriter, _ *http.Request) {

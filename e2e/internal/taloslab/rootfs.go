@@ -18,7 +18,7 @@ const rootfs = scratch + "/rootfs"
 
 func (l *Lab) makeRoot() {
 	l.t.Helper()
-	l.Shell(fmt.Sprintf("FILES='%s' SCRATCH=%s VERSION=%s NAMESERVER=%s OWNER=%d\n%s", l.Files, scratch, TalosVersion, lab.Nameserver, nodeRoot, rootfsScript))
+	l.Shell(fmt.Sprintf("FILES='%s' SCRATCH=%s VERSION=%s NAMESERVER=%s OWNER=%d\n%s", l.Files, scratch, l.Talos, lab.Nameserver, nodeRoot, rootfsScript))
 }
 
 // bootFiles returns what differs between boots. The folder upper lies over the shared root.
@@ -31,6 +31,7 @@ func (n *Node) bootFiles(b boot) map[string]string {
 	}
 	if !n.lab.NoCNI {
 		files["upper/"+cniFile] = cniConfig(n.number)
+		files["upper/"+cniPartFile] = cniPart
 	}
 	if b.schematic != "" {
 		files["upper/etc/extensions.yaml"] = extensionsConfig(b.schematic)
@@ -38,7 +39,14 @@ func (n *Node) bootFiles(b boot) map[string]string {
 	return files
 }
 
-const cniFile = "etc/cni/net.d/10-lab.conflist"
+// Talos 1.14 mounts an empty tmpfs on /etc/cni. So the lab's CNI config is elsewhere, and a part of the CRI's config names its folder.
+const (
+	cniFile     = "usr/share/cni/10-lab.conflist"
+	cniPartFile = "etc/cri/conf.d/05-lab-cni.part"
+	cniPart     = `[plugins."io.containerd.cri.v1.runtime".cni]
+conf_dir = "/usr/share/cni"
+`
+)
 
 // cniConfig stands in for a CNI: pods get addresses, and reach only their own node.
 func cniConfig(node int) string {

@@ -15,8 +15,8 @@ touch usr/etc/in-container etc/hosts etc/machine-id etc/nfsmount.conf etc/iscsi/
 	etc/nvme/hostnqn etc/ssl/certs/ca-certificates.crt etc/cri/conf.d/01-registries.part \
 	etc/cri/conf.d/20-customization.part etc/cri/conf.d/cri.toml etc/cri/conf.d/base-spec.json
 
-install "$programs/talos/machined" usr/bin/init
-install "$programs/talos/containerd" "$programs/talos/containerd-shim-runc-v2" "$FILES/guest" usr/bin/
+install "$programs/talos/$VERSION/machined" usr/bin/init
+install "$programs/containerd/containerd" "$programs/containerd/containerd-shim-runc-v2" "$FILES/guest" usr/bin/
 ln -s guest usr/bin/runc
 install "$programs/runtime/runc" usr/libexec/
 install "$programs/runtime/bridge" "$programs/runtime/host-local" "$programs/runtime/loopback" opt/cni/bin/

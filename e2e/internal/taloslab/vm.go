@@ -2,7 +2,6 @@ package taloslab
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 	"net/netip"
 	"os"
@@ -21,11 +20,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
-// VMPatch is the config patch that a VM needs.
-//
-//go:embed vm.yaml
-var VMPatch string
-
 // The hardware and the networks of a VM.
 const (
 	FirstMAC  = "52:54:00:40:00:01"
@@ -33,9 +27,6 @@ const (
 	// VLAN is tagged on both NICs. The router has VLANGateway there, in a /24.
 	VLAN        = 41
 	VLANGateway = "10.40.41.1"
-
-	// vmBMC follows the BMC of the rack's one machine.
-	vmBMC = "10.99.0.3"
 )
 
 // VM is a machine in QEMU that boots real Talos on Debian's kernel, with UEFI, two NICs, an empty system
@@ -49,23 +40,32 @@ type VM struct {
 	config  qemu.Config
 }
 
-// RunVM runs test in a new lab with two machines that are off: the one of a rack, for a control plane in
-// container mode, and a VM. The Image Factory serves the VM's boot files. The VM gets further, empty disks from /dev/vdd on.
-func RunVM(t *testing.T, limit time.Duration, test func(*Lab, *VM), further ...VMDisk) {
+// VMSpec describes a lab with a VM.
+type VMSpec struct {
+	// Containers is the number of machines in the rack, and Talos their version. The VM can boot any version.
+	Containers int
+	Talos      string
+	// Disks are further, empty disks of the VM, from /dev/vdd on.
+	Disks []VMDisk
+}
+
+// RunVM runs test in a new lab with machines that are off: those of a rack, for control planes in
+// container mode, and a VM. The Image Factory serves the VM's boot files.
+func RunVM(t *testing.T, spec VMSpec, limit time.Duration, test func(*Lab, *VM)) {
 	t.Helper()
 	needs.Root(t)
 	if err := qemu.Missing(); err != nil {
 		needs.Lacking(t, "%v", err)
 	}
-	run(t, limit, "releases/"+BrokenVersion, "make deps-vm", func(l *Lab) {
-		l.packImages(2)
+	run(t, spec.Talos, limit, "talos/"+BrokenTalos, "make deps-vm", func(l *Lab) {
+		l.packImages(spec.Containers + 1)
 		l.serveRegistry(vmRegistryAddress, l.writeVMImage)
-		l.startRack(1, vmVersions(), readBootFile)
-		test(l, l.newVM(further))
+		l.startRack(spec.Containers, vmVersions, readBootFile)
+		test(l, l.newVM(spec))
 	})
 }
 
-func (l *Lab) newVM(further []VMDisk) *VM {
+func (l *Lab) newVM(spec VMSpec) *VM {
 	l.t.Helper()
 	vm := &VM{lab: l, network: l.ConnectQEMU(qemu.VLAN{ID: VLAN, Address: netip.MustParsePrefix(VLANGateway + "/24")})}
 	vm.config = qemu.Config{
@@ -78,7 +78,7 @@ func (l *Lab) newVM(further []VMDisk) *VM {
 	}
 	l.check(disk.WriteEmpty(vm.config.Disk, 12<<30))
 	l.check(disk.WriteEmpty(vm.config.DataDisks[0].Path, 20<<30))
-	for _, d := range further {
+	for _, d := range spec.Disks {
 		l.check(disk.WriteEmpty(d.File(), d.Size))
 		vm.config.DataDisks = append(vm.config.DataDisks, qemu.DataDisk{Path: d.File(), Serial: d.Serial})
 	}
@@ -90,6 +90,7 @@ func (l *Lab) newVM(further []VMDisk) *VM {
 		Profile: redfishtest.Supermicro(), Machine: vm.Machine, Username: "provisioner", Password: BMCPassword,
 		Serial: c.Serial, BoardSerial: c.BoardSerial, ChassisSerial: c.ChassisSerial, UUID: c.UUID, Model: c.Product, MACs: []string{c.MAC, c.SecondMAC},
 	})
+	vmBMC := fmt.Sprintf("10.99.0.%d", 2+spec.Containers) // it follows the BMCs of the rack
 	l.Shell("ip address add " + vmBMC + "/32 dev lo")
 	l.check(vm.BMC.Start(vmBMC + ":443"))
 	l.t.Cleanup(vm.BMC.Close)

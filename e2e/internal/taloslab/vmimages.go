@@ -10,15 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/qemu/image"
-)
-
-// The further versions of a VM. They are the source of TalosVersion under another tag.
-const (
-	NextVersion = "v1.13.10"
-	// BrokenVersion installs. At its boot, machined fails just after it has loaded META, and rolls back.
-	BrokenVersion = "v1.13.11"
 )
 
 // KernelArgs are those of a VM. machined only checks that pti=on is there, and the kernel obeys the later nopti.
@@ -30,26 +25,15 @@ const (
 const KernelArgs = "talos.platform=metal console=ttyS0 slab_nomerge pti=on printk.devkmsg=on module.sig_enforce=1 maxcpus=1 " +
 	"nopti mitigations=off init_on_alloc=0 talos.dashboard.disabled=1 no_timer_check norandmaps"
 
-// vmRelease is a version of Talos for a VM.
-type vmRelease struct {
-	version string
-	// programs is its folder of deps.sh, and args the kernel arguments of its UKI.
-	programs, args string
-}
+// vmVersions are the versions of Talos that a VM can boot.
+var vmVersions = []string{TalosVersion, PreviousTalos, BrokenTalos}
 
-func vmReleases() []vmRelease {
-	return []vmRelease{
-		{TalosVersion, "talos", KernelArgs},
-		{NextVersion, "releases/" + NextVersion, KernelArgs},
-		{BrokenVersion, "releases/" + BrokenVersion, KernelArgs + " talos.experimental.wipe=invalid"},
+// ukiArgs returns the kernel arguments in the UKI of a version.
+func ukiArgs(version string) string {
+	if version == BrokenTalos {
+		return KernelArgs + " talos.experimental.wipe=invalid"
 	}
-}
-
-func vmVersions() (versions []string) {
-	for _, r := range vmReleases() {
-		versions = append(versions, r.version)
-	}
-	return versions
+	return KernelArgs
 }
 
 // An emulated CPU pulls and unpacks about 1 MB a second. So all large files are on a read-only disk, and
@@ -79,12 +63,13 @@ func (l *Lab) packImages(node int) {
 	const root = vmFolder + "/root"
 	l.check(os.MkdirAll(vmFolder, 0o750))
 	shared := fmt.Sprintf("FILES='%s' ROOT=%s ", l.Files, root)
-	l.Shell(shared + fmt.Sprintf("CONTAINER=%s CNI_FILE=%s CNI='%s'\n%s", rootfs, cniFile, cniConfig(node), vmRootScript))
-	for _, r := range vmReleases() {
-		out := filepath.Join(vmFolder, r.version)
-		l.Shell(shared + fmt.Sprintf("VERSION=%s OUT=%s PROGRAMS='%s/%s' HOME_OF_VERSION=%s ROOT_DISK=%s EXTENSIONS='%s'\n%s",
-			r.version, out, l.programs, r.programs, releaseHome(r.version), vmRootDevice, extensionsConfig(fleet.VanillaSchematic), vmBootScript))
-		l.check(bootImage(r.version).WriteUKI(l.programs+"/debian/linuxx64.efi.stub", filepath.Join(root, releaseHome(r.version), "vmlinuz.efi"), r.args))
+	l.Shell(shared + fmt.Sprintf("CONTAINER=%s CNI_FILE=%s CNI='%s' CNI_PART_FILE=%s CNI_PART='%s' TALOS_KERNEL=%s\n%s",
+		rootfs, cniFile, cniConfig(node), cniPartFile, cniPart, constants.DefaultKernelVersion, vmRootScript))
+	for _, version := range vmVersions {
+		out := filepath.Join(vmFolder, version)
+		l.Shell(shared + fmt.Sprintf("VERSION=%s OUT=%s PROGRAMS='%s/talos/%s' HOME_OF_VERSION=%s ROOT_DISK=%s EXTENSIONS='%s'\n%s",
+			version, out, l.programs, version, releaseHome(version), vmRootDevice, extensionsConfig(fleet.VanillaSchematic), vmBootScript))
+		l.check(bootImage(version).WriteUKI(l.programs+"/debian/linuxx64.efi.stub", filepath.Join(root, releaseHome(version), "vmlinuz.efi"), ukiArgs(version)))
 	}
 	l.Shell(fmt.Sprintf("mksquashfs %s %s -quiet -no-progress -all-root -noI -noD -noF -noX -no-duplicates; rm -r %[1]s", root, vmRootImage))
 }
@@ -112,7 +97,7 @@ func (l *Lab) writeVMImage(layer *layerWriter, name, tag string) error {
 	switch {
 	case name == "kubelet":
 		return layer.addLink("usr/local/bin/kubelet", vmHostRoot+"usr/lib/kubernetes/"+tag+"/kubelet")
-	case name == fleet.VanillaSchematic && slices.Contains(vmVersions(), tag):
+	case name == fleet.VanillaSchematic && slices.Contains(vmVersions, tag):
 		return l.writeInstaller(layer, tag)
 	}
 	return l.writeProgram(layer, name, tag)

@@ -8,14 +8,19 @@ cd "$ROOT" || exit
 # Here Talos has a kernel of its own, and runc needs no wrapper.
 rm usr/etc/in-container usr/bin/init usr/bin/runc usr/bin/guest
 mv usr/libexec/runc usr/bin/
-for name in poweroff shutdown reboot dashboard; do ln -s init usr/bin/$name; done
+for name in poweroff shutdown reboot dashboard sandboxd; do ln -s init usr/bin/$name; done
 
 mkdir -p .extra boot/EFI dev etc/kubernetes/manifests etc/lvm mnt opt/containerd proc run sys system tmp \
 	usr/lib/firmware usr/lib/systemd/network var
-touch etc/extensions.yaml
+# Talos 1.14 mounts a writable copy of the hardware database.
+touch etc/extensions.yaml usr/lib/udev/hwdb.bin
+# Talos 1.14 reads the lists of modules by the name of its own kernel.
+ln -s "$(ls usr/lib/modules)" "usr/lib/modules/$TALOS_KERNEL"
 # The first line is Talos' hack/lvm.conf. The lab lacks udev's rules for the device mapper, for which lvm would wait.
 printf '%s\n' 'backup { backup = 0 archive = 0 }' 'activation { udev_sync = 0 udev_rules = 0 }' >etc/lvm/lvm.conf
+mkdir -p "$(dirname "$CNI_FILE")"
 printf '%s' "$CNI" >"$CNI_FILE"
+printf '%s' "$CNI_PART" >"$CNI_PART_FILE"
 cp -r "$FILES/programs/kubernetes" usr/lib/
 find usr/lib/kubernetes -type f ! -name kubelet -delete
 

@@ -1,4 +1,4 @@
-# What a machine config needs in the lab.
+# What the machine config of a container needs in the lab.
 machine:
   time:
     disabled: true
@@ -12,8 +12,6 @@ machine:
 cluster:
   discovery:
     enabled: false
-  coreDNS:
-    disabled: true
 ---
 apiVersion: v1alpha1
 kind: RegistryMirrorConfig

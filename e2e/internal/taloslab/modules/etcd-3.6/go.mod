@@ -1,6 +1,6 @@
 // The etcd that Talos 1.13 runs, for the lab. It has its own module, because machined links the client of
 // etcd 3.7, and a 3.7 server refuses the flags of Talos 1.13.
-module github.com/talos-provision/provision/e2e/internal/taloslab/modules/etcd
+module github.com/talos-provision/provision/e2e/internal/taloslab/modules/etcd-3.6
 
 go 1.26.7
 

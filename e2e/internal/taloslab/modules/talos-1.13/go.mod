@@ -1,6 +1,6 @@
 // Talos' programs and containerd for the lab, built from their unmodified modules by ../../deps.sh.
 // Shared dependencies have the product's versions, so that their packages are compiled once.
-module github.com/talos-provision/provision/e2e/internal/taloslab/modules/talos
+module github.com/talos-provision/provision/e2e/internal/taloslab/modules/talos-1.13
 
 go 1.26.7
 

@@ -1,0 +1,44 @@
+package cluster_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/internal/taloslab"
+)
+
+// A container ignores the three defaults of the version contract that this test checks.
+func TestAVirtualMachineIsInstalledWithTheDefaults(t *testing.T) {
+	runVM(t, taloslab.VMSpec{Containers: 1, Talos: taloslab.TalosVersion}, func(s *vmSite) {
+		s.runSteps(
+			vmStep{"the README takes it from powered off to Ready", (*vmSite).install},
+			vmStep{"it runs the defaults of the version contract", (*vmSite).expectDefaults},
+			vmStep{"a reinstallation keeps the user volume", (*vmSite).reinstall},
+		)
+	})
+}
+
+func (s *vmSite) expectDefaults() {
+	config := s.talosctl("get machineconfig v1alpha1 -o jsonpath='{.spec}' | grep -E '^(kind:|    install:)'")
+	if !strings.Contains(config, "kind: UnattendedInstallConfig") || strings.Contains(config, "install:") {
+		s.Errorf("only an UnattendedInstallConfig may have installed the VM, and its config has:\n%s", config)
+	}
+
+	// A process has a PID in each namespace from the node's down to its own.
+	kubelet := s.talosctl(`processes | awk '/\/usr\/local\/bin\/kubelet / {print $2}'`)
+	if pids := strings.Fields(s.talosctl("read /proc/" + kubelet + "/status | grep NSpid | cut -f 2-")); len(pids) != 2 {
+		s.Errorf("the kubelet has the PIDs %q, and workload isolation gives it a PID namespace below the node's", pids)
+	}
+
+	if options := s.talosctl(`read /proc/mounts | awk '$2 == "/var" {print $4}'`); !strings.Contains(options, "nosuid,nodev") {
+		s.Errorf("EPHEMERAL is mounted with %q, want nosuid and nodev", options)
+	}
+}
+
+func (s *vmSite) reinstall() {
+	pod := awaitServing(s.lab, s.kubernetes(), 1)
+	s.enter("sudo provision install --cluster k8s-prod --node " + vmName + " --reinstall " + vmName)
+	s.expect(s.ready(taloslab.TalosVersion, taloslab.TalosVersion))
+	s.expectData(false)
+	s.expectEvicted(pod)
+}

@@ -1,0 +1,61 @@
+package taloslab
+
+import (
+	"embed"
+	"path"
+	"strings"
+)
+
+// The versions that deps.sh provides.
+const (
+	// TalosVersion is the default of the lab and of the product.
+	TalosVersion = "v1.14.1"
+	// PreviousTalos is of the minor version before that.
+	PreviousTalos = "v1.13.9"
+	// BrokenTalos is the source of PreviousTalos under another tag, for a VM. It installs. At its boot, machined
+	// fails just after it has loaded META, and rolls back.
+	BrokenTalos = "v1.13.11"
+
+	OldKubernetes = "v1.33.4"
+	NewKubernetes = "v1.34.3"
+)
+
+// The version contracts of machine configs.
+const (
+	// Contract has the documents of Talos 1.14.
+	Contract = "v1.14"
+	// PreviousContract has the settings of Kubernetes in v1alpha1. A cluster keeps it when Talos is upgraded.
+	PreviousContract = "v1.13"
+)
+
+// minorOf returns "v1.14" for "v1.14.1", and "3.7" for "3.7.1".
+func minorOf(version string) string {
+	return strings.TrimSuffix(version, path.Ext(version))
+}
+
+// Patches are the config patches that nodes need in the lab.
+type Patches struct {
+	// Container and VM are for a node of that kind, in either role.
+	Container, VM string
+	// ControlPlane is for a control plane of either kind.
+	ControlPlane string
+	// CNI is for a control plane, unless the test installs a CNI.
+	CNI string
+}
+
+//go:embed patches
+var patchFiles embed.FS
+
+// Patches returns the patches in the form of a version contract.
+func (l *Lab) Patches(contract string) Patches {
+	l.t.Helper()
+	read := func(name string) string {
+		text, err := patchFiles.ReadFile(path.Join("patches", contract, name))
+		l.check(err)
+		return string(text)
+	}
+	return Patches{Container: read("container.yaml"), VM: read("vm.yaml"), ControlPlane: read("controlplane.yaml"), CNI: read("cni.yaml")}
+}
+
+// Contract returns the version contract that the lab's Talos generates.
+func (l *Lab) Contract() string { return minorOf(l.Talos) }
