@@ -32,7 +32,6 @@ func TestI21AConfigThatAControllerRejectsIsRolledBack(t *testing.T) {
 	t.Parallel()
 	for controller, patch := range map[string]string{
 		"k8s.KubeletSpecController":            `machine: {kubelet: {extraConfig: {maxPod: 250}}}`,
-		"k8s.ControlPlaneStaticPodController":  `cluster: {apiServer: {extraArgs: {service-account-key-file: /hunter2}}}`,
 		"k8s.RenderConfigsStaticPodController": `cluster: {apiServer: {auditPolicy: {apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None, user: [hunter2]}]}}}`,
 	} {
 		t.Run(controller, func(t *testing.T) {
@@ -46,6 +45,16 @@ func TestI21AConfigThatAControllerRejectsIsRolledBack(t *testing.T) {
 			put(t, s.Fleet, "p.yaml", "")
 			s.provision("config", "diff").says(t, exitDone, "1 in sync")
 		})
+	}
+}
+
+func TestI12AReservedFlagIsRefusedBeforeItIsTried(t *testing.T) {
+	t.Parallel()
+	s := newPatchedSite(t, fleet.Config{TalosVersion: "v1.13.9", Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}})
+	put(t, s.Fleet, "p.yaml", `cluster: {apiServer: {extraArgs: {service-account-key-file: /hunter2}}}`)
+	r := s.apply()
+	if r.says(t, exitRefused, "service-account-key-file"); strings.Contains(r.out+r.err, "hunter2") || s.sentTo("hunter2") != nil {
+		t.Errorf("the value is quoted, or was sent: %s%s", r.out, r.err)
 	}
 }
 

@@ -39,6 +39,7 @@ var excluded = map[string]string{
 	"RAIDArrayConfigs.RAIDLevel":                  "it has one valid value, and its document is compared as a whole",
 	"K8sAPIServerConfig.InjectDefaultAuthorizers": followsForm,
 	"K8sAPIServerConfig.UseAuthenticationConfig":  followsForm,
+	"K8sAuthenticationConfig.Configuration":       "it only counts beside a KubeAPIServerConfig: see TestTheFormHasTheAnonymousAccessThatTheAPIServerUses",
 	"K8sProxyConfig.UseConfigFile":                followsForm,
 	"RunDefaultDHCPOperators":                     followsForm,
 }

@@ -152,3 +152,21 @@ func TestI9AnErrorQuotesNothingOfTheConfig(t *testing.T) {
 		t.Error("a document that is given twice has a form")
 	}
 }
+
+func TestTheFormHasTheAnonymousAccessThatTheAPIServerUses(t *testing.T) {
+	t.Parallel()
+	const (
+		document   = "KubeAPIServerConfig image: a + KubeAuthenticationConfig configuration: "
+		legacy     = "cluster: apiServer: {image: a"
+		everywhere = "KubeAuthenticationConfig.(anonymous access to every path)*"
+		anonymous  = " KubeAuthenticationConfig.configuration.anonymous"
+	)
+	checkDiffs(t, []diffCase{
+		{document + "{anonymous: {enabled: true}}", document + "{}", ""},
+		{document + "{anonymous: {enabled: true, conditions: []}}", document + "{anonymous: null}", ""},
+		{document + "{anonymous: {enabled: true, conditions: [{path: /livez}]}}", document + "{}", everywhere + anonymous + ".conditions"},
+		{document + "{anonymous: {enabled: false}}", document + "{}", everywhere + anonymous + ".enabled"},
+		{legacy + "}", legacy + "} + KubeAuthenticationConfig configuration: {}", ""},
+		{legacy + "}", legacy + ", extraArgs: {anonymous-auth: 'true'}}", "KubeAPIServerConfig.extraArgs.anonymous-auth " + everywhere + anonymous + ".enabled"},
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
@@ -18,6 +19,8 @@ const (
 	usesAuthenticationFile = "(authentication config file)"
 	mountsTrustedRoots     = "(CA roots volume)"
 	usesConfigFile         = "(config file)"
+	// anonymousEverywhere says what follows from other keys, or from their absence.
+	anonymousEverywhere = "(anonymous access to every path)"
 )
 
 // controlPlane adds what a worker ignores, as k8s/control_plane.go and secrets/root.go read it.
@@ -93,19 +96,7 @@ func (b *builder) apiServer() {
 
 func (b *builder) accessControl() {
 	a := b.cfg.K8sAPIServerConfig()
-	switch authentication := b.cfg.K8sAuthenticationConfig(); {
-	case authentication != nil:
-		file := withoutType(authentication.Configuration())
-		if jwt := lookUp(file, "jwt"); jwt != nil && len(jwt.Content) == 0 {
-			file = without(file, "jwt")
-		}
-		if conditions := lookUp(lookUp(file, "anonymous"), "conditions"); conditions != nil && len(conditions.Content) == 0 {
-			file = with(file, []string{"anonymous", "conditions"}, nil)
-		}
-		b.add("KubeAuthenticationConfig", "", "configuration", file)
-	case !a.UseAuthenticationConfig(): // Talos passes --anonymous-auth=false (k8s/control_plane_final.go)
-		b.add("KubeAuthenticationConfig", "", "configuration", object("anonymous", object("enabled", false)))
-	}
+	b.authentication()
 	authorizers := slices.Clone(b.cfg.K8sAuthorizerConfigs())
 	for i, standard := range []*k8s.KubeAuthorizerConfigV1Alpha1{{MetaName: "node", AuthorizerType: "Node"}, {MetaName: "rbac", AuthorizerType: "RBAC"}} {
 		if a.InjectDefaultAuthorizers() && !slices.ContainsFunc(authorizers, func(z config.K8sAuthorizerConfig) bool { return z.Type() == standard.Type() }) {
@@ -115,6 +106,47 @@ func (b *builder) accessControl() {
 	for _, z := range authorizers {
 		b.add("KubeAuthorizerConfig", z.Name(), "type", z.Type(), "webhook", z.Webhook())
 	}
+}
+
+// authentication has the value of anonymous that the API server uses.
+func (b *builder) authentication() {
+	const kind = "KubeAuthenticationConfig"
+	file := b.authenticationFile()
+	if file == nil {
+		return
+	}
+	if jwt := lookUp(file, "jwt"); jwt != nil && len(jwt.Content) == 0 {
+		file = without(file, "jwt")
+	}
+	if !isMapping(lookUp(file, "anonymous")) { // the default of the API server's flag applies
+		file = with(file, []string{"anonymous"}, object("enabled", true))
+	}
+	if conditions := lookUp(lookUp(file, "anonymous"), "conditions"); conditions != nil && len(conditions.Content) == 0 {
+		file = with(file, []string{"anonymous", "conditions"}, nil)
+	}
+	b.add(kind, "", "configuration", file)
+
+	anonymous := lookUp(file, "anonymous")
+	if equal(lookUp(anonymous, "enabled"), nodeOf(true)) && lookUp(anonymous, "conditions") == nil {
+		b.add(kind, "", anonymousEverywhere, true)
+	}
+}
+
+// authenticationFile returns nil if the API server gets an empty file. With cluster.apiServer, Talos ignores the document
+// and passes --anonymous-auth=false, which extraArgs may override (k8s/control_plane_final.go).
+func (b *builder) authenticationFile() *yaml.Node {
+	server := b.cfg.K8sAPIServerConfig()
+	if !server.UseAuthenticationConfig() {
+		enabled := false
+		for _, value := range server.ExtraArgs()["anonymous-auth"] {
+			enabled, _ = strconv.ParseBool(value) // the API server does not start with anything else
+		}
+		return object("anonymous", object("enabled", enabled))
+	}
+	if document := b.cfg.K8sAuthenticationConfig(); document != nil {
+		return merged(object(), withoutType(document.Configuration()))
+	}
+	return nil
 }
 
 // serviceAccount reads the fields of the document, because its accessors panic for an invalid key.

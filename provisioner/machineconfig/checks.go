@@ -29,7 +29,8 @@ var checks = []func(*checker){
 	(*checker).machineType, (*checker).hostname, (*checker).installDisk, (*checker).inventoryDisk, (*checker).image, (*checker).imageVersions,
 	(*checker).kernelArgs, (*checker).twoDeliveries, (*checker).network, (*checker).overlap, (*checker).authority,
 	(*checker).createdFiles, (*checker).firewall, (*checker).addressFilters, (*checker).tpm, (*checker).podSecurity,
-	(*checker).nodeRestriction, (*checker).mirrorDisks, (*checker).etcdFlags, (*checker).dependencies, (*checker).disabledIPv6,
+	(*checker).nodeRestriction, (*checker).mirrorDisks, (*checker).checkFlags, (*checker).dependencies, (*checker).disabledIPv6,
+	(*checker).checkAnonymousAccess, (*checker).checkIgnoredAuthentication, (*checker).checkAuditPolicy, (*checker).checkRunningDocuments,
 }
 
 type checker struct {

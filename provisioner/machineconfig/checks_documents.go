@@ -49,8 +49,7 @@ const (
 var dependencies = []dependency{
 	{ // k8s/render_config_static_pods.go writes "{}", and k8s/control_plane_final.go passes the file
 		of: serverDocument, needs: authentication, applies: usesServerDocument, result: "the API server would exit on its empty authentication config",
-		remedy: documentHead + "KubeAuthenticationConfig\nconfiguration:\n  anonymous:\n    enabled: true\n    conditions:\n" +
-			"      - path: /livez\n      - path: /readyz\n      - path: /healthz\n",
+		remedy: documentHead + "KubeAuthenticationConfig\nconfiguration:\n" + healthPathsOnly,
 	},
 	{ // k8s/internal/k8stemplates/apiserver.go
 		of: authentication, needs: authentication, applies: usesServerDocument, unmet: refusesProbes,
@@ -92,9 +91,12 @@ type sections struct {
 	authorizerTypes         []string
 	oldServer               bool // it has cluster.apiServer
 	probesOff, probesDenied bool
+	statesAnonymous         bool
+	auditPolicyLacks        string // a key that the API server requires
 }
 
 func (s *sections) read(kind string, d *yaml.Node) {
+	s.readAuditPolicy(kind, d)
 	switch kind {
 	case mainKind:
 		s.oldServer = isSet(find(d, "cluster", "apiServer"))
@@ -114,7 +116,8 @@ func (s *sections) read(kind string, d *yaml.Node) {
 		allows := func(path string) bool {
 			return len(paths) == 0 || slices.ContainsFunc(paths, func(p *yaml.Node) bool { return p.Value == path })
 		}
-		s.probesDenied = isSet(anonymous) && (!isTrue(scalar(anonymous, "enabled")) || !allows("/livez") || !allows("/readyz"))
+		s.statesAnonymous = isSet(anonymous)
+		s.probesDenied = s.statesAnonymous && (!isTrue(scalar(anonymous, "enabled")) || !allows("/livez") || !allows("/readyz"))
 	}
 }
 

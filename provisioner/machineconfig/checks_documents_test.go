@@ -33,7 +33,7 @@ func siteOn114(t *testing.T, contract, role, patch string) site {
 
 func TestAMissingDocumentIsPrintedReadyToPaste(t *testing.T) {
 	t.Parallel()
-	authentication := doc("KubeAuthenticationConfig", "configuration: {jwt: []}")
+	authentication := doc("KubeAuthenticationConfig", "configuration: {anonymous: {enabled: true}}")
 	authorizer := func(kind string) string {
 		return doc("KubeAuthorizerConfig", "name: "+strings.ToLower(kind)+"\ntype: "+kind)
 	}

@@ -21,9 +21,9 @@ type late struct {
 	apiServerPort int // 0 for the default
 	node          nodeObject
 	filters       []addressFilter
-	checksBoot    bool     // a TPM key is only enrolled with Secure Boot
-	exemptTwice   string   // the list of PodSecurity's exemptions that repeats a name
-	etcdFlags     []string // the keys of cluster.etcd.extraArgs
+	checksBoot    bool   // a TPM key is only enrolled with Secure Boot
+	exemptTwice   string // the list of PodSecurity's exemptions that repeats a name
+	extraArgs     []extraArgs
 	ipv6          ipv6Use
 	sections      sections
 	hasManifests  bool // inline ones
@@ -42,7 +42,7 @@ func (l *late) read(kind string, d *yaml.Node) {
 	l.node.read(kind, d)
 	l.ipv6.read(kind, d)
 	l.sections.read(kind, d)
-	l.etcdFlags = append(l.etcdFlags, keysOf(at(mainKind, "cluster.etcd.extraArgs").in(kind, d)...)...)
+	l.extraArgs = append(l.extraArgs, extraArgsIn(kind, d)...)
 	l.hasManifests = l.hasManifests || len(inlineManifestsIn(kind, d)) > 0
 	for _, port := range slices.Concat(at(mainKind, "cluster.controlPlane.localAPIServerPort").in(kind, d), at("KubeAPIServerConfig", "apiPort").in(kind, d)) {
 		l.apiServerPort, _ = strconv.Atoi(scalar(port)) // Talos reports what is no number

@@ -2,6 +2,7 @@ package machineconfig
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/talos-provision/provision/inventory"
 )
@@ -39,6 +40,29 @@ func (s Source) CheckChange(n inventory.Node, running Config, peers func() []Pee
 // OfRunningNodes returns the errors for which a running node must not get its config.
 func OfRunningNodes(findings inventory.Findings) inventory.Findings {
 	return slices.DeleteFunc(findings, func(f inventory.Finding) bool { return isWarning(f) || slices.Contains(ofInstallations, f.Rule) })
+}
+
+// checkRunningDocuments finds what an older Talos does not know in the config that a node runs. For a config of the
+// inventory, the verdict of Talos reports the same with its file.
+func (k *checker) checkRunningDocuments() {
+	if k.of().facts.observedVersion == "" || !k.versionKnown {
+		return
+	}
+	var unknown []string
+	for _, kind := range k.Kinds() {
+		if !k.atLeast(kindSince[kind]) && !slices.Contains(unknown, kind) {
+			unknown = append(unknown, kind)
+		}
+	}
+	for _, key := range k.of().facts.newKeys {
+		if k.atLeast(kindSince[key.kind]) && k.version.less(key.firstFor(k.version)) {
+			unknown = append(unknown, key.String())
+		}
+	}
+	if len(unknown) > 0 {
+		k.fail(inventory.RuleConfigTalos, "use only the documents and keys of that version, with its versionContract",
+			"has %s, which Talos %s does not support: the node would boot without a config", strings.Join(unknown, ", "), k.node.TalosVersion)
+	}
 }
 
 func isWarning(f inventory.Finding) bool { return f.Severity != inventory.Error }

@@ -64,11 +64,15 @@ func (c Config) Images() map[talos.Component]string {
 func (c Config) startedImages() (started []componentImage) {
 	for _, component := range append(slices.Clip(versions.Kubernetes), versions.Etcd) {
 		image := c.of().facts.images[component]
-		if (c.ControlPlane() || component == talos.Kubelet) && !image.disabled && (image.name != "" || component == versions.Etcd) {
+		if c.starts(image) && (image.name != "" || component == versions.Etcd) {
 			started = append(started, image)
 		}
 	}
 	return started
+}
+
+func (c Config) starts(image componentImage) bool {
+	return (c.ControlPlane() || image.component == talos.Kubelet) && !image.disabled
 }
 
 // image returns the image of a component with its place. Without one, it returns the place for it.

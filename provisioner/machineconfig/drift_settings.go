@@ -112,6 +112,10 @@ func (x *explanation) add(d difference, v verdict) {
 	x.found, x.verdicts = append(x.found, d), append(x.verdicts, v)
 }
 
+func (x *explanation) hasDocument(id documentID) bool {
+	return slices.ContainsFunc(x.found, func(d difference) bool { return d.id() == id })
+}
+
 // explain names each changed setting by the key that was edited for it. One that moves as well, or that neither config
 // spells out, is named by its place in the documents.
 func (c comparison) explain(written []difference, changes []effective.Change) (x explanation) {
@@ -141,6 +145,7 @@ func (c comparison) explain(written []difference, changes []effective.Change) (x
 			x.add(e.difference, *e.verdict)
 		case e.touchesLinks() && !x.movesLinks:
 			x.add(e.difference, c.verdictOf(e.difference))
+		case !isMove && e.after == nil && implied.hasDocument(e.id()): // a default takes its place, and its removal would contradict what follows
 		case !isMove: // it states a default, or the node ignores it
 			x.add(e.difference, verdict{effect: EffectNow})
 		case !e.explained:

@@ -84,7 +84,11 @@ type winner struct {
 	how string
 }
 
-const overridesIt, deletesIt = "overrides it", "deletes it"
+const (
+	overridesIt        = "overrides it"
+	deletesIt          = "deletes it"
+	replacesItsSection = "replaces its section"
+)
 
 // overwriter returns the later patch that takes a value out of the config.
 func (l layering) overwriter(i int, s statement) (w winner, lost bool) {
@@ -133,7 +137,7 @@ func (l layering) replacer(from int, s statement) (w winner, found bool) {
 	for above := s; len(above.path) > 2 || len(above.path) > 0 && s.kind != mainKind; {
 		above.path = above.path[:len(above.path)-1]
 		if w, found = l.lastWord(from, false, above.covers); found {
-			w.how = "replaces its section"
+			w.how = replacesItsSection
 			return w, true
 		}
 	}

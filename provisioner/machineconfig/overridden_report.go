@@ -122,6 +122,9 @@ func (o override) finding(moreValues, moreWinners int) inventory.Finding {
 		by += fmt.Sprintf(" (and %d more)", moreWinners)
 	}
 	f.Message, f.Hint = what+" reaches no node: "+by+" "+o.how, "remove one of the two"
+	if o.how == replacesItsSection {
+		f.Hint = "Talos does not merge this section: to keep the value, move it into that patch; otherwise remove it"
+	}
 	if o.source.isField {
 		f.Message, f.Hint = what+" reaches no machine config: "+by+" "+o.how, "make the two agree, or remove the value from the patch"
 	}

@@ -89,6 +89,12 @@ func recipeCases() map[string]recipeCase {
 			return slices.Contains(c.Machine().Security().CertSANs(), "talos.example.com") &&
 				c.Machine().Type().IsControlPlane() == slices.Contains(c.K8sAPIServerConfig().CertSANs(), "k8s.example.com")
 		}},
+		"oidc": {roles: "c", effect: func(c config.Provider) bool {
+			if document := c.K8sAuthenticationConfig(); document != nil {
+				return mentions(document.Configuration()["jwt"], "login.example.com") && mentions(document.Configuration()["anonymous"], "/livez")
+			}
+			return mentions(c.K8sAPIServerConfig().ExtraArgs()["oidc-issuer-url"], "login.example.com")
+		}},
 		"scheduling": {roles: "cw", effect: func(c config.Provider) bool { return len(c.K8sNodeConfig().Taints()) == 0 }},
 		"registry": {roles: "cw", effect: func(c config.Provider) bool {
 			m := c.RegistryMirrorConfigs()["docker.io"]

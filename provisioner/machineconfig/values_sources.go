@@ -172,7 +172,7 @@ func (c Config) hidesKey(p place) bool {
 // setBy names the sources that set or remove a key. Several may add to a list or a document, and the last one wins otherwise.
 func (c Config) setBy(d difference) []string {
 	r, all := c.of().recipe, c.ingredients()
-	if r == nil {
+	if r == nil || d.implied && len(d.path) > 0 && strings.HasPrefix(d.last(), "(") { // such a setting follows from other keys
 		return nil
 	}
 	var found []string

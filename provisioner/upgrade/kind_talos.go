@@ -22,6 +22,7 @@ func (k talosUpgrade) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	k.r.findBadVersions(s)
 	k.r.readStaticPods(ctx, s)
 	plan := MakePlan(k.r.o, s)
+	k.r.checkBootConfigs(ctx, &plan)
 	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		r.Image, r.API, r.Message = p.Image, p.API, "from "+p.Version.String()+" to "+p.next().String()
 	})

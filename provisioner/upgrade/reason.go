@@ -79,7 +79,7 @@ const (
 	CodeSecureBootUnsure Code = "secure-boot-unknown"        // the node does not report whether it booted with Secure Boot
 	CodeKernelArgs       Code = "kernel-args"                // the node is upgraded with the legacy API, because the lifecycle API drops `machine.install.extraKernelArgs`
 	CodeKernelArgsDrop   Code = "kernel-args-dropped"        // `--api lifecycle` would drop `machine.install.extraKernelArgs` (siderolabs/talos#13967)
-	CodeConfigRefused    Code = "config-refused"             // the target or an intermediate version (1.13.4 or newer) refuses the machine config of the node, which would then boot without a config
+	CodeConfigRefused    Code = "config-refused"             // the machine config of the node does not work with the target or an intermediate version. A flag that this version reserves, that conflicts with one of its own or that its etcd lacks blocks the run, and so does a document or key that it needs or does not know; the message names the patch and the replacement
 	CodeEtcdImage        Code = "etcd-image"                 // `cluster.etcd.image` names an etcd that the target, an intermediate version or, in a config change, the running Talos does not start: one before 3.6 on Talos 1.14 or newer, or one after 3.6 on older versions
 	CodeEtcdDowngrade    Code = "etcd-downgrade"             // the target, an intermediate version or a config change would start an etcd that is older than the storage version of its data, and so cannot open it
 	CodeEtcdUnreachable  Code = "etcd-unreachable"           // etcd does not report its members, or a member does not report its status

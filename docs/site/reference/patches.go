@@ -42,6 +42,11 @@ var recipeSections = [][3]string{
 	{"kubelet", "Kubelet arguments", "Most kubelet flags are deprecated, so prefer kubelet configuration fields."},
 	{"mounts", "Kubelet mounts", "´KubeletConfig´ has no ´extraMounts´. The kubelet sees every user volume in ´/var/mnt/NAME´, so point the workload there."},
 	{"sans", "Certificate SANs", "The Talos API and the Kubernetes API have separate certificates."},
+	{"oidc", "OIDC login", `Users log in with the ID tokens of your identity provider. A role binding then names the user ´oidc:ada@example.com´, or the group ´oidc:admins´.
+
+With contract v1.14, Talos replaces ´configuration´ as a whole, so the patch must repeat the ´anonymous´ block. The three paths in it
+are for the API server's probes. If ´config migrate´ has kept anonymous access off, write ´anonymous: {enabled: false}´ instead.
+Validation warns if the block is missing.`},
 	{"scheduling", "Pods on control planes", "This removes the taint ´node-role.kubernetes.io/control-plane´."},
 	{"registry", "Registry mirrors", "The upstream registry remains the fallback, unless you add ´skipFallback: true´."},
 	{"schematic", "System extensions", "Extensions are part of the image, so this is a schematic rather than a patch. Reference this file in the cluster's ´_defaults.yaml´: ´schematic: ../../configs/CLUSTER/schematic.yaml´. Running nodes get them with an upgrade."},

@@ -39,7 +39,7 @@ func recipes() map[string]setting {
 		name, layers := strings.TrimSuffix(d.Name(), ".yaml"), files{}
 		for _, f := range patches.Recipe(name, patches.Legacy) {
 			if layer := path.Dir(f.Path); layer != "." { // a schematic is no patch
-				layers[layer], all["recipe-"+name] = f.Text, setting{layers, map[string]string{"mounts": "machine.kubelet"}[name]}
+				layers[layer], all["recipe-"+name] = f.Text, setting{layers, map[string]string{"mounts": "machine.kubelet", "oidc": "cluster.apiServer"}[name]}
 			}
 		}
 		return nil
