@@ -54,6 +54,6 @@ func TestTheDaemonReplacesAFlagBeforeItUpgrades(t *testing.T) {
 func TestADowngradeIsRefusedForDocumentsThatTheTargetDoesNotKnow(t *testing.T) {
 	t.Parallel()
 	s := newRenderedSite(t, fleet.Config{TalosVersion: after, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}}, "v1.35.0", "# none\n")
-	s.upgradeTo("v1.13.9", "--downgrade", "--node", "node-02", "--yes").says(t, exitRefused, "(config-refused)", "KubeletConfig")
+	s.upgradeTo("v1.13.9", "--downgrade", "--node", "node-02", "--yes").says(t, exitRefused, "(config-refused)", "KubeletConfig", "change nodes/prod/_defaults.yaml:", "versionContract v1.13")
 	s.wantHarmed()
 }

@@ -91,6 +91,7 @@ type sections struct {
 	authorizerTypes         []string
 	oldServer               bool // it has cluster.apiServer
 	probesOff, probesDenied bool
+	conditionsDisabled      bool // anonymous has conditions, and is not enabled
 	statesAnonymous         bool
 	auditPolicyLacks        string // a key that the API server requires
 }
@@ -117,6 +118,7 @@ func (s *sections) read(kind string, d *yaml.Node) {
 			return len(paths) == 0 || slices.ContainsFunc(paths, func(p *yaml.Node) bool { return p.Value == path })
 		}
 		s.statesAnonymous = isSet(anonymous)
+		s.conditionsDisabled = len(paths) > 0 && !isTrue(scalar(anonymous, "enabled"))
 		s.probesDenied = s.statesAnonymous && (!isTrue(scalar(anonymous, "enabled")) || !allows("/livez") || !allows("/readyz"))
 	}
 }
@@ -140,7 +142,7 @@ func usesServerDocument(k *checker) bool {
 
 func refusesProbes(k *checker) bool {
 	s := k.of().facts.late.sections
-	return s.probesDenied && !s.probesOff
+	return s.probesDenied && !s.probesOff && !s.conditionsDisabled
 }
 
 func lacksAuthorizer(kind string) func(*checker) bool {

@@ -1,11 +1,13 @@
 package machineconfig
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/internal/versions"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -65,7 +67,21 @@ func (k *checker) checkFlags() {
 		}
 		for _, fault := range versions.CheckFlags(node, args.component, args.flags) {
 			k.fail(rule, fault.Remedy, "has %s in %s, which %s: %s would not start", fault.Flag, args.place, fault.Reason, args.component)
-			k.moveLastFinding(place{args.kind, append(slices.Clip(args.path), fault.Flag)}.isKeyOf)
+			k.moveLastFindingToKey(place{args.kind, append(slices.Clip(args.path), fault.Flag)})
 		}
 	}
+}
+
+// moveLastFindingToKey moves a finding to the patch that sets a key, or else to the key in the file of machineConfig.
+func (k *checker) moveLastFindingToKey(key place) {
+	r, last := k.of().recipe, &k.findings[len(k.findings)-1]
+	if r == nil {
+		return
+	}
+	o, found := originOf(r.parts, key.isKeyOf)
+	if found && o.field == "machineConfig" && !secret.IsCommand(k.node.MachineConfig) {
+		relative, _ := filepath.Rel(r.folder, o.file) // without one, the finding stays in the inventory
+		o.relative = filepath.ToSlash(relative)
+	}
+	*last = o.locate(*last)
 }

@@ -30,6 +30,8 @@ func TestAFlagIsRefusedByTheVersionsThatDoNotStartWithIt(t *testing.T) {
 		{name: "only reserved by other components", section: "controllerManager", flag: "tls-min-version"},
 		{name: "reserved by the scheduler", section: "scheduler", flag: "config", refusedBy: both},
 		{name: "one mask size", section: "controllerManager", flag: "node-cidr-mask-size", refusedBy: []string{current}, replacement: "node-cidr-mask-size-ipv4"},
+		{name: "one mask size with underscores", section: "controllerManager", flag: "node_cidr_mask_size", refusedBy: []string{current}},
+		{name: "removed long ago", section: "etcd", flag: "enable-v2", refusedBy: both},
 		{name: "its replacement", section: "controllerManager", flag: "node-cidr-mask-size-ipv4"},
 		{name: "a mask size without allocation", section: "controllerManager", flag: "node-cidr-mask-size", beside: `allocate-node-cidrs: "false"`},
 		{name: "a mask size without its controller", section: "controllerManager", flag: "node-cidr-mask-size", beside: "controllers: [-route, -nodeipam]"},
@@ -56,6 +58,25 @@ func TestAFlagIsRefusedByTheVersionsThatDoNotStartWithIt(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestTheNewNameOfAFlagIsRefusedForAnOlderEtcd(t *testing.T) {
+	t.Parallel()
+	const patch = "cluster: {etcd: {extraArgs: {compaction-batch-limit: '500', enable-v2: 'false'}}}\n"
+	wantOne(t, ownFindings(t, patchedSite(t, "v1.10.9", "", patch)), inventory.Error, inventory.RuleConfigEtcd, "compaction-batch-limit")
+	wantOne(t, ownFindings(t, patchedSite(t, "v1.11.6", "", patch)), inventory.Error, inventory.RuleConfigEtcd, "enable-v2")
+}
+
+func TestAFlagOfACompleteConfigIsReportedInThatFile(t *testing.T) {
+	t.Parallel()
+	config := string(siteOn114(t, "v1.13", "controlplane", "cluster: {controllerManager: {extraArgs: {node-cidr-mask-size: '23'}}}\n").render(t).Data())
+	s := newSite(t, map[string]string{"whole.yaml": config, "nodes/k8s/n1.yaml": "talosVersion: v1.14.1\nschematicID: " + vanilla + "\nmachineConfig: ../../whole.yaml\n"})
+	found := ownFindings(t, s)
+	wantOne(t, found, inventory.Error, inventory.RuleConfigTalos, "node-cidr-mask-size")
+	before, _, _ := strings.Cut(config, "node-cidr-mask-size")
+	if line := strings.Count(before, "\n") + 1; found[0].File != "../whole.yaml" || found[0].Line != line {
+		t.Errorf("want line %d of the config: %s", line, found[0])
 	}
 }
 

@@ -29,6 +29,16 @@ func (k *checker) checkAnonymousAccess() {
 	k.moveLastFinding(authentication.beginsAt)
 }
 
+// checkAnonymousConditions follows ValidateAuthenticationConfiguration in k8s.io/apiserver/pkg/apis/apiserver/validation.
+func (k *checker) checkAnonymousConditions() {
+	if !usesServerDocument(k) || !k.of().facts.late.sections.conditionsDisabled {
+		return
+	}
+	k.fail(inventory.RuleConfigIncomplete, "set anonymous.enabled: true, which allows only the paths of the conditions, or remove the conditions",
+		"has a KubeAuthenticationConfig with anonymous.conditions, but without anonymous.enabled: true: the API server would exit")
+	k.moveLastFinding(authentication.beginsAt)
+}
+
 // checkIgnoredAuthentication warns, because Talos neither refuses the document nor passes its file to the API server.
 func (k *checker) checkIgnoredAuthentication() {
 	if !k.ControlPlane() || !k.atLeast(14) || !k.hasSection(authentication) || k.hasSection(serverDocument) {

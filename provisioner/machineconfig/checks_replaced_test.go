@@ -80,6 +80,14 @@ func TestAnAuthenticationDocumentBesideTheOldSectionHasNoEffect(t *testing.T) {
 	}
 }
 
+func TestConditionsWithoutAnonymousAccessAreRefused(t *testing.T) {
+	t.Parallel()
+	for _, probes := range []string{"true", "false"} {
+		patch := doc("KubeAuthenticationConfig", "configuration: {anonymous: {enabled: false, conditions: [{path: /livez}]}}") + doc("KubeAPIServerConfig", "startupProbes: "+probes)
+		wantOne(t, ownFindings(t, siteOn114(t, "v1.14", "controlplane", patch)), inventory.Error, inventory.RuleConfigIncomplete, "conditions")
+	}
+}
+
 func TestAnAuditPolicyMustBeWhole(t *testing.T) {
 	t.Parallel()
 	const head, rules = "apiVersion: audit.k8s.io/v1, kind: Policy", "rules: [{level: None}]"

@@ -1,6 +1,7 @@
 package machineconfig
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -59,10 +60,17 @@ func (k *checker) checkRunningDocuments() {
 			unknown = append(unknown, key.String())
 		}
 	}
-	if len(unknown) > 0 {
-		k.fail(inventory.RuleConfigTalos, "use only the documents and keys of that version, with its versionContract",
-			"has %s, which Talos %s does not support: the node would boot without a config", strings.Join(unknown, ", "), k.node.TalosVersion)
+	if len(unknown) == 0 {
+		return
 	}
+	message := fmt.Sprintf("the machine config of %s has %s, which Talos %s does not support: the node would boot without a config",
+		k.node.ID(), strings.Join(unknown, ", "), k.node.TalosVersion)
+	hint := fmt.Sprintf("use versionContract v1.%d or older, and only patches that this Talos knows", k.version[1])
+	field := "machineConfig"
+	if k.node.GeneratesConfig() {
+		field = "versionContract"
+	}
+	k.findings = append(k.findings, findingAt(k.node, field, inventory.Error, inventory.RuleConfigTalos, message, hint))
 }
 
 func isWarning(f inventory.Finding) bool { return f.Severity != inventory.Error }

@@ -120,14 +120,18 @@ func (f configFault) remedy(node inventory.Node, wanted machineconfig.Config, fo
 	if wanted.Data() == nil {
 		return "before the upgrade, change the node's machine config: " + f.hint
 	}
+	wanted = wanted.RunningOn(running.String())
 	wantedFaults := faultsWith(wanted, node, f.stop)
 	if i := slices.IndexFunc(wantedFaults, f.repeats); i >= 0 {
 		origin := wantedFaults[i].origin
 		origin.File = path.Join(folder, origin.File)
 		return fmt.Sprintf("change %s, and run %s before the upgrade: %s", origin, apply, f.hint)
 	}
-	if len(faultsWith(wanted.RunningOn(running.String()), node, running)) > 0 {
+	if len(faultsWith(wanted, node, running)) > 0 {
 		return fmt.Sprintf("the inventory's config does not work with Talos %s yet, so first make only this change, and run %s: %s", running, apply, f.hint)
+	}
+	if len(wantedFaults) > 0 {
+		return fmt.Sprintf("the inventory's config does not work with Talos %s either, so change it, and run %s before the upgrade: %s", f.stop, apply, f.hint)
 	}
 	return "the inventory's config does not have this fault, so run " + apply + " before the upgrade"
 }

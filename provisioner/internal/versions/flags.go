@@ -28,7 +28,7 @@ type FlagFault struct {
 func CheckFlags(n Node, component talos.Component, flags Flags) []FlagFault {
 	var faults []FlagFault
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
-		for _, check := range []func(flag) (FlagFault, bool){findReserved, findConflict, findRemovedFromEtcd} {
+		for _, check := range []func(flag) (FlagFault, bool){findReserved, findConflict, findRemovedFromEtcd, findTooNewForEtcd} {
 			if fault, found := check(flag{node: n, component: component, name: name, all: flags}); found {
 				faults = append(faults, fault)
 				break
@@ -55,7 +55,9 @@ var flagsText string
 const (
 	reservedUntil13 = "talos-1.13-reserves" // the releases 1.9 to 1.12 have the same list
 	reservedSince14 = "talos-1.14-reserves"
-	removedInEtcd37 = "etcd-3.7-removes"
+	removedInEtcd   = "etcd-3.%d-removes"
+	// renamedInEtcd36 has the new names. etcd 3.6 accepts the old ones too.
+	renamedInEtcd36 = "etcd-3.6-adds"
 )
 
 type listedFlag struct {
@@ -146,10 +148,22 @@ func setsNodeMask(flags Flags) bool {
 	return flags["node-cidr-mask-size"] != "0"
 }
 
+// normalize returns a name as the component reads it. Kubernetes takes an underscore for a hyphen, and Talos does not.
+func (f flag) normalize(name string) string {
+	if f.component == Etcd {
+		return name
+	}
+	return strings.ReplaceAll(name, "_", "-")
+}
+
 func findConflict(f flag) (FlagFault, bool) {
 	minor, _ := Minor(f.node.Talos)
+	flags := Flags{}
+	for name, value := range f.all {
+		flags[f.normalize(name)] = value
+	}
 	for _, c := range conflicts {
-		if c.component == f.component && c.flag == f.name && minor >= c.since && c.applies(f.all) {
+		if c.component == f.component && c.flag == f.normalize(f.name) && minor >= c.since && c.applies(flags) {
 			reason := fmt.Sprintf("conflicts with the %s that Talos %s adds", c.added, f.node.Talos)
 			return FlagFault{Flag: f.name, Reason: reason, Remedy: c.remedy}, true
 		}
@@ -158,15 +172,27 @@ func findConflict(f flag) (FlagFault, bool) {
 }
 
 func findRemovedFromEtcd(f flag) (FlagFault, bool) {
+	running, known := EtcdMinor(f.node.Talos, f.node.Images[Etcd])
+	for _, minor := range []int{6, 7} {
+		newName, removed := flagTable()[listedFlag{fmt.Sprintf(removedInEtcd, minor), f.component, f.name}]
+		if !known || running < minor || !removed {
+			continue
+		}
+		fault := FlagFault{Flag: f.name, Reason: fmt.Sprintf("etcd 3.%d has removed", minor), Remedy: "remove it"}
+		renamed := flag{node: f.node, component: f.component, name: newName}
+		if newName != "" && !renamed.isReserved() {
+			fault.Remedy = "rename it to " + newName + "; before Talos 1.11, whose etcd 3.6 brings that name, remove it for now"
+		}
+		return fault, true
+	}
+	return FlagFault{}, false
+}
+
+func findTooNewForEtcd(f flag) (FlagFault, bool) {
 	minor, known := EtcdMinor(f.node.Talos, f.node.Images[Etcd])
-	newName, removed := flagTable()[listedFlag{removedInEtcd37, f.component, f.name}]
-	if !known || minor < 7 || !removed {
-		return FlagFault{}, false
+	fault := FlagFault{
+		Flag: f.name, Reason: fmt.Sprintf("etcd 3.%d does not have", minor),
+		Remedy: "remove it until the node runs Talos 1.11 or newer",
 	}
-	fault := FlagFault{Flag: f.name, Reason: fmt.Sprintf("etcd 3.%d no longer has", minor), Remedy: "remove it"}
-	renamed := flag{node: f.node, component: f.component, name: newName}
-	if newName != "" && !renamed.isReserved() {
-		fault.Remedy = "rename it to " + newName + ", which etcd has since 3.6"
-	}
-	return fault, true
+	return fault, known && minor < 6 && f.isIn(renamedInEtcd36)
 }

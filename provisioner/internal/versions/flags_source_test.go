@@ -20,7 +20,7 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 )
 
-const flagsHeader = `# Derived from the Go modules of Talos and etcd that the lab runs. DO NOT EDIT.
+const flagsHeader = `# Derived from the Go modules of Talos and etcd. DO NOT EDIT.
 # UPDATE=1 go test -run TestTheTableOfFlags ./provisioner/internal/versions
 # LIST COMPONENT FLAG [NEW NAME]
 `
@@ -35,13 +35,22 @@ func TestTheTableOfFlagsFollowsTheSources(t *testing.T) {
 			fmt.Fprintf(&want, "talos-%s-reserves %s\n", minor, flag)
 		}
 	}
-	before, after := readEtcdFlags(t, "etcd-3.6"), readEtcdFlags(t, "talos-1.14")
-	for _, flag := range before.without(after) {
-		line := "etcd-3.7-removes etcd " + flag
-		if newName := strings.TrimPrefix(flag, "experimental-"); before[newName] && after[newName] {
-			line += " " + newName
+	etcd35 := readEtcdFlags(t, "etcd-3.6", "@v3.5.21") // that of Talos 1.10, which the lab does not run
+	etcd36 := readEtcdFlags(t, "etcd-3.6", "")
+	etcd37 := readEtcdFlags(t, "talos-1.14", "")
+	for _, flag := range etcd35.without(etcd36) {
+		fmt.Fprintf(&want, "etcd-3.6-removes etcd %s\n", flag)
+	}
+	for _, flag := range etcd36.without(etcd37) {
+		newName := strings.TrimPrefix(flag, "experimental-")
+		if !etcd36[newName] || !etcd37[newName] {
+			fmt.Fprintf(&want, "etcd-3.7-removes etcd %s\n", flag)
+			continue
 		}
-		want.WriteString(line + "\n")
+		fmt.Fprintf(&want, "etcd-3.7-removes etcd %s %s\n", flag, newName)
+		if !etcd35[newName] {
+			fmt.Fprintf(&want, "etcd-3.6-adds etcd %s\n", newName)
+		}
 	}
 
 	if os.Getenv("UPDATE") != "" {
@@ -150,9 +159,9 @@ func (flags talosFlags) read(function *ast.FuncDecl, component string) {
 }
 
 // readEtcdFlags finds calls such as fs.BoolVar(&value, "name", ...) and fs.Var(value, "name", ...).
-func readEtcdFlags(t *testing.T, labModule string) set {
+func readEtcdFlags(t *testing.T, labModule, atVersion string) set {
 	t.Helper()
-	server := downloadModule(t, labModule, "go.etcd.io/etcd/server/v3")
+	server := downloadModule(t, labModule, "go.etcd.io/etcd/server/v3"+atVersion)
 	flags := set{}
 	for _, file := range parseFiles(t, server+"/embed/config.go", server+"/etcdmain/config.go") {
 		ast.Inspect(file, func(node ast.Node) bool {
@@ -169,7 +178,7 @@ func readEtcdFlags(t *testing.T, labModule string) set {
 	return flags
 }
 
-// downloadModule returns the folder of a module, in the version that a module of the lab requires.
+// downloadModule returns the folder of a module, in the version that a module of the lab requires, unless the path has one.
 func downloadModule(t *testing.T, labModule, path string) string {
 	t.Helper()
 	folder := filepath.Join("../../../e2e/internal/taloslab/modules", labModule)
