@@ -20,7 +20,9 @@ CACHED    := -vet=off -timeout 60m
 GOTEST    := -count=1 $(CACHED)
 # With the test cache. TEST_RUN turns it off where a test builds a program or starts a fleet: see needs.NoCache.
 # The compiler needs a fifth less time with this GOGC.
-SHORTTEST  = $(STATIC) GOGC=400 TEST_RUN=$$$$-$$(date +%s) go test -short $(CACHED) $(SHARED) $(TESTFLAGS) ./...
+NEWRUN    := TEST_RUN=$$$$-$$(date +%s)
+SHORTTEST  = $(STATIC) GOGC=400 $(NEWRUN) go test -short $(CACHED) $(SHARED) $(TESTFLAGS)
+E2ETEST   := $(if $(filter 1,$(FULL)),$(GOTEST),$(CACHED))
 # Most tests wait for timers rather than for a processor, so several of them share one.
 SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -parallel 6)
 # With the race detector they compute much more, and too many at once would starve each other.
@@ -28,18 +30,18 @@ RACESHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1 -parallel 3,-p 3 
 # The packages that boot machines in QEMU run when all others have ended. Firmware waits a third of its time.
 QEMU      := ./e2e ./e2e/qemu
 QEMUSHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1,-p 2 -parallel 3)
-# These labs run beside them, because they are idle most of their time.
+# These labs run beside other tests, because they are idle most of their time.
 LABS      := ./e2e/cluster ./e2e/managed
-# WITHOUT names packages that `make e2e` leaves to another target.
-APART      = $(QEMU) $(LABS) $(WITHOUT)
+# The release check runs all tests of e2e/install.
+APART     := $(QEMU) $(LABS) ./e2e/install
 # These libraries only compute: keys, signatures, YAML and regular expressions. The race detector would
 # spend much of its time in them, so they are compiled without it.
 UNWATCHED := $(addprefix crypto/internal/fips140/,bigmod edwards25519/... mlkem nistec/fiat sha3) regexp gopkg.in/yaml.v3 go.yaml.in/yaml/...
 export RACEFLAGS := $(foreach library,$(UNWATCHED),-gcflags=$(library)=-race=false)
 # By default, each process with the race detector sleeps for a second before it exits. The tools that
 # tests build need no cgo, and so they share their compiled packages with the other targets.
-RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0 E2E=required
-RACETEST  := -race $(RACEFLAGS) -exec 'env CGO_ENABLED=0' $(GOTEST)
+RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0 E2E=required $(NEWRUN)
+RACETEST  := -race $(RACEFLAGS) -exec 'env CGO_ENABLED=0'
 GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg
 
 .PHONY: help build cross check test stress unit e2e e2e-race e2e-plain e2e-qemu e2e-lab e2e-cluster e2e-vm e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps deps-cluster deps-vm clean
@@ -54,51 +56,51 @@ cross: ## Build bin/darwin-arm64/provision for macOS, which has every command bu
 	$(RELEASE) GOOS=darwin GOARCH=arm64 go build -ldflags '$(LDFLAGS)' -o bin/darwin-arm64/ ./cmd/provision
 
 check: ## Run the tests that need only Go and start no fleet, those of the manual among them
-	FLEETS=skip $(SHORTTEST)
+	FLEETS=skip $(SHORTTEST) ./...
 	@echo 'Passed. Left to `make test`: the tests that start an emulated fleet.'
 
-test: ## Run the tests that need only Go, whole installations of emulated fleets among them
-	$(SHORTTEST)
+test: ## Run the tests that need only Go, whole installations of emulated fleets among them; ONCE=1 leaves out the packages that `make e2e` runs
+	packages=$(if $(filter 1,$(ONCE)),$$(bash e2e/packages.sh short $(APART)),./...); $(SHORTTEST) $$packages
 	@echo 'Passed. Left to `make e2e`: the race detector, the slow tests, and those that need root or'
 	@echo 'other programs (QEMU, a browser, etcd, kube-apiserver, talosctl, DHCP and TFTP clients).'
 
 unit: ## Run the tests of `make test` with the race detector, which needs a C compiler
-	$(RACE) go test -short $(RACETEST) $(RACESHARED) $(TESTFLAGS) ./...
+	$(RACE) go test -short $(RACETEST) $(GOTEST) $(RACESHARED) $(TESTFLAGS) ./...
 
 stress: ## Repeat the fleet tests of the files that differ from BASE (main) COUNT (20) times, under CPU load
 	@$(STATIC) bash e2e/stress.sh '$(or $(BASE),main)' '$(or $(COUNT),20)' $(SHARED) $(TESTFLAGS)
 
 e2e: deps ## Run the tests that `make test` skips, and what can race with the race detector (root); FULL=1 gives it all tests, and adds rare boots
-	@mkdir -p bin/tests
 	status=0; \
-	  $(MAKE) --no-print-directory -j 1 -k e2e-race e2e-plain || status=1; \
-	  $(MAKE) --no-print-directory -j 2 -k e2e-qemu e2e-lab || status=1; \
+	  $(MAKE) --no-print-directory -j 2 -k e2e-plain e2e-lab || status=1; \
+	  $(MAKE) --no-print-directory -j 1 -k e2e-race e2e-qemu || status=1; \
 	  exit $$status
 
 # These are the steps of e2e. Each runs even if another has failed.
 e2e-race:
 	packages=$$(bash e2e/packages.sh race $(APART)); \
-	  $(RACE) UNRACED=$(if $(filter 1,$(FULL)),,skip) $(GOTESTSUM) --jsonfile bin/tests/race.json -- $(RACETEST) $(RACESHARED) $(TESTFLAGS) $$packages
+	  $(RACE) UNRACED=$(if $(filter 1,$(FULL)),,skip) $(GOTESTSUM) --jsonfile bin/tests/race.json -- $(RACETEST) $(E2ETEST) $(RACESHARED) $(TESTFLAGS) $$packages
 
 e2e-plain:
 ifneq ($(FULL),1)
 	packages=$$(bash e2e/packages.sh plain $(APART)); \
-	  $(STATIC) E2E=required UNRACED=only $(GOTESTSUM) --jsonfile bin/tests/plain.json -- $(GOTEST) $(SHARED) $(TESTFLAGS) $$packages
+	  $(STATIC) E2E=required $(NEWRUN) UNRACED=only $(GOTESTSUM) --jsonfile bin/tests/plain.json -- $(CACHED) $(SHARED) $(TESTFLAGS) $$packages
 endif
 
+# VARIANTS=skip runs only the tests of the README's commands, of which one boots a machine.
 e2e-qemu:
-	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/qemu.json -- $(RACETEST) $(QEMUSHARED) $(TESTFLAGS) $(QEMU)
+	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/qemu.json -- $(RACETEST) $(GOTEST) $(QEMUSHARED) $(TESTFLAGS) $(if $(filter skip,$(VARIANTS)),-run TestTheReadme ./e2e,$(QEMU))
 
 e2e-lab:
 	$(STATIC) E2E=required $(GOTESTSUM) --jsonfile bin/tests/cluster.json -- $(GOTEST) -p 2 $(TESTFLAGS) $(LABS)
 
 e2e-cluster: deps-cluster ## Install, change and upgrade clusters of real Talos in containers (root)
-	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -timeout 180m -v $(TESTFLAGS) ./e2e/cluster
+	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -timeout 180m -parallel 4 -v $(TESTFLAGS) ./e2e/cluster
 
 e2e-vm: deps-vm ## Install, upgrade, roll back and wipe real Talos on a machine in QEMU (root; two idle cores)
 	$(STATIC) E2E=required CLUSTER=vm go test $(GOTEST) -timeout 180m -v -run TestAVirtualMachine $(TESTFLAGS) ./e2e/cluster
 
-unraced: deps ## Choose again, by coverage, the fleet tests of cmd/provision that `make e2e` runs without the race detector
+unraced: deps ## Choose again, by coverage, the tests of cmd/provision that `make e2e` runs without the race detector
 	$(STATIC) go test -c -vet=off -coverpkg=./... -o bin/tests/coverage.test ./cmd/provision
 	$(STATIC) E2E=required go run -C cmd/provision ../../e2e/internal/unraced '$(CURDIR)/bin/tests/coverage.test'
 
@@ -116,7 +118,7 @@ e2e-talos: ## Boot QEMU machines with real Talos files: TALOS_KERNEL=... TALOS_I
 	    "of the Image Factory's schematic without any customization, and TALOS_VERSION to their version (v1.13.9 when it is not set)" >&2; exit 2; }; \
 	done
 	$(MAKE) deps
-	$(RACE) TALOS_KERNEL='$(abspath $(TALOS_KERNEL))' TALOS_INITRAMFS='$(abspath $(TALOS_INITRAMFS))' go test $(RACETEST) -timeout 120m $(TESTFLAGS) -v ./e2e
+	$(RACE) TALOS_KERNEL='$(abspath $(TALOS_KERNEL))' TALOS_INITRAMFS='$(abspath $(TALOS_INITRAMFS))' go test $(RACETEST) $(GOTEST) -timeout 120m $(TESTFLAGS) -v ./e2e
 
 lint: ## Compare the Go API with the last release, run golangci-lint, and look for vulnerabilities and licences of what is linked, as pinned in tools/
 	$(STATIC) go test -C tools/api ./... && $(STATIC) go run -C tools/api . -dir '$(CURDIR)' bmc inventory pxe provisioner
@@ -191,7 +193,7 @@ release-build: release-deps
 	$(MAKE) image
 
 release-test:
-	$(RELEASE) INSTALL=required E2E=required VERSION='$(VERSION)' go test $(GOTEST) -v ./e2e/install
+	$(RELEASE) INSTALL=required E2E=required VERSION='$(VERSION)' $(GOTESTSUM) --jsonfile bin/tests/release.json -- $(GOTEST) ./e2e/install
 
 deps: ## Install what the end-to-end tests need (QEMU, OVMF, iPXE, a kernel, Talos); quick when it is all here
 	bash e2e/deps.sh

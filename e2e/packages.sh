@@ -1,19 +1,26 @@
 #!/usr/bin/env bash
-# Prints the packages of one run of `make e2e`: packages.sh race|plain [LEFT-OUT...]
+# Divides the packages among the runs of CI, so that each test runs once: packages.sh race|plain|short [LEFT-OUT...]
 #
 #   race   those whose code or tests start a goroutine; with FULL=1 all
-#   plain  the others, if `make test` may have skipped some of their tests
+#   plain  the others, if -short would skip some of their tests
+#   short  the rest, for `make test`
 #
 # The lists follow from the code, so a new package or goroutine needs no entry here.
-# cmd/provision is in both, and divides its tests itself: see unraced_test.go there.
+# cmd/provision is in the first two, and divides its tests itself: see unraced_test.go there.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-run=${1:?name the run: race or plain}
+run=${1:?name the run: race, plain or short}
 shift
 
-# The product runs in other processes here, without the race detector, and the emulators have it in
-# their own tests.
-BLACK_BOX=./e2e/chaos
+# These start goroutines, but the race detector would find nothing new in their own tests.
+WITHOUT_DETECTOR=(
+	# The product runs in other processes, which do not have the detector.
+	./e2e/chaos
+	# The raced fleet tests of cmd/provision run these emulators.
+	./bmc/redfishtest ./e2e/firmware ./e2e/fleet ./e2e/internal/contract ./e2e/kubeapi ./e2e/talosnode
+	# They also run the one loop over nodes that each of these has. Their own tests mostly generate configs.
+	./cmd/provision/internal/adopt ./cmd/provision/internal/migrate ./provisioner/machineconfig
+)
 
 module=$(go list -m)
 go list -test -f '{{.ImportPath}} {{join .Deps " "}}' ./... | while read -r binary deps; do
@@ -22,15 +29,15 @@ go list -test -f '{{.ImportPath}} {{join .Deps " "}}' ./... | while read -r bina
 	if [[ " $* " == *" $package "* ]]; then
 		continue
 	elif [ "$package" = ./cmd/provision ]; then
-		belongs=$run
+		belongs='race plain'
 	elif [ "${FULL:-}" = 1 ]; then
 		belongs=race
-	elif [ "$package" != "$BLACK_BOX" ] && grep -qE '^\s*go \S+\(|\.(Go|TryGo|AfterFunc)\(' "$package"/*.go; then
+	elif [[ " ${WITHOUT_DETECTOR[*]} " != *" $package "* ]] && grep -qE '^\s*go \S+\(|\.(Go|TryGo|AfterFunc)\(' "$package"/*.go; then
 		belongs=race
 	elif [[ " $deps " == *" $module/e2e/needs "* ]] || grep -qF 'testing.Short()' "$package"/*.go; then
 		belongs=plain
 	else
-		continue
+		belongs=short
 	fi
-	[ "$belongs" != "$run" ] || echo "$package"
+	[[ " $belongs " != *" $run "* ]] || echo "$package"
 done

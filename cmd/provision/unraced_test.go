@@ -5,27 +5,27 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/talos-provision/provision/e2e/needs"
 )
 
-// unraced lists the fleet tests that reach no go statement or lock beyond those that the others reach.
+// unraced lists the tests that reach no go statement or lock beyond those that the others reach.
 //
 //go:embed testdata/unraced.txt
 var unraced string
 
+func unracedTests() []string { return regexp.MustCompile(`(?m)^Test\w+$`).FindAllString(unraced, -1) }
+
 // unracedPattern matches the names of these tests.
-func unracedPattern() string {
-	return "^(" + strings.Join(regexp.MustCompile(`(?m)^Test\w+$`).FindAllString(unraced, -1), "|") + ")$"
-}
+func unracedPattern() string { return "^(" + strings.Join(unracedTests(), "|") + ")$" }
 
 // splitTests lets the Makefile run the listed tests alone (UNRACED=only), and all others (UNRACED=skip).
 // One pattern decides both, so every test is in one of the two runs, and a new one has the race detector.
 // Flags would not do: they count for all packages of a run. -run and -skip have priority.
-// A run without fleet tests has nothing to divide.
 func splitTests() error {
 	flag.Parse()
 	part := os.Getenv("UNRACED")
@@ -33,7 +33,7 @@ func splitTests() error {
 	switch {
 	case !known && part != "":
 		return fmt.Errorf("UNRACED is %q: it can be only or skip", part)
-	case !known || needs.NoFleets() || flag.Lookup(name).Value.String() != "":
+	case !known || flag.Lookup(name).Value.String() != "":
 		return nil
 	}
 	return flag.Set(name, unracedPattern())
@@ -48,4 +48,45 @@ func TestATestThatIsNotListedKeepsTheRaceDetector(t *testing.T) {
 			t.Errorf("the line %q of testdata/unraced.txt does not select exactly one test", name)
 		}
 	}
+}
+
+// Each test that the list does not know runs with the race detector, which takes several times as long.
+func TestTheListOfUnracedTestsIsNotStale(t *testing.T) {
+	t.Parallel()
+	const mostNewTests = 20
+	tests := declaredTests(t)
+	raced := regexp.MustCompile(`(?m)^# (\d+) other tests`).FindStringSubmatch(unraced)
+	if raced == nil {
+		t.Fatal("testdata/unraced.txt does not say how many tests it leaves out: run `make unraced`")
+	}
+	chosen, _ := strconv.Atoi(raced[1]) // it has only digits
+	listed := unracedTests()
+	if newer := len(tests) - len(listed) - chosen; newer > mostNewTests {
+		t.Errorf("%d tests are newer than testdata/unraced.txt: run `make unraced`", newer)
+	}
+	for _, name := range listed {
+		if !slices.Contains(tests, name) {
+			t.Errorf("testdata/unraced.txt has %s, which no longer exists: rename or remove it there", name)
+		}
+	}
+}
+
+func declaredTests(t *testing.T) []string {
+	t.Helper()
+	files, err := filepath.Glob("*_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	declaration := regexp.MustCompile(`(?m)^func (Test\w+)\(t \*testing\.T\)`)
+	var names []string
+	for _, file := range files {
+		source, err := os.ReadFile(file) //nolint:gosec // a file of this package
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range declaration.FindAllSubmatch(source, -1) {
+			names = append(names, string(match[1]))
+		}
+	}
+	return names
 }

@@ -1,7 +1,7 @@
-// Command unraced writes the list of fleet tests that `make e2e` runs without the race detector.
+// Command unraced writes the list of tests that `make e2e` runs without the race detector.
 // `make unraced` starts it in the folder of cmd/provision, with that package's test binary.
 //
-// It runs each test alone with a coverage profile. A fleet test is listed if the fleet tests that are
+// It runs each test alone with a coverage profile. A test is listed if the tests that are
 // not listed reach every go statement and every lock that it reaches.
 package main
 
@@ -26,7 +26,7 @@ const (
 	root   = "../.."
 	list   = "testdata/unraced.txt"
 	header = "# `make e2e` runs these tests without the race detector, and all others with it. `make unraced` writes this file.\n" +
-		"# %d other fleet tests reach all %d go statements and locks that the %d fleet tests reach.\n"
+		"# %d other tests reach all %d go statements and locks that the %d tests reach.\n"
 	// together is how many tests run at a time. Most of them wait for timers.
 	together = 5
 )
@@ -35,7 +35,8 @@ const (
 type run struct {
 	test string
 	cpu  time.Duration
-	reach
+	// points are the go statements and locks that it executed, as FILE:LINE.COLUMN.
+	points []string
 }
 
 func main() {
@@ -64,10 +65,9 @@ func write(ctx context.Context, binary string) error {
 		})
 	}
 	_ = group.Wait()
-	// A test that failed has reached nothing, so it keeps the race detector.
-	runs = slices.DeleteFunc(runs, func(r run) bool { return !r.fleet })
-	spare, points := redundant(runs)
-	text := fmt.Sprintf(header, len(runs)-len(spare), points, len(runs)) + strings.Join(spare, "\n") + "\n"
+	// What a failed test reaches is unknown, so it keeps the race detector.
+	spare, points := redundant(slices.DeleteFunc(runs, func(r run) bool { return r.test == "" }))
+	text := fmt.Sprintf(header, len(tests)-len(spare), points, len(tests)) + strings.Join(spare, "\n") + "\n"
 	return errors.Join(errors.Join(failures...), os.WriteFile(list, []byte(text), 0o644))
 }
 
@@ -88,7 +88,7 @@ func profile(ctx context.Context, binary, test string) (run, error) {
 	r := run{test: test, cpu: command.ProcessState.UserTime() + command.ProcessState.SystemTime()}
 	text, err := os.ReadFile(file)
 	if err == nil {
-		r.reach, err = reached(string(text), os.DirFS(root))
+		r.points, err = reached(string(text), os.DirFS(root))
 	}
 	log.Printf("%6.1f s, %6.1f s of CPU, %3d go statements and locks: %s", time.Since(began).Seconds(), r.cpu.Seconds(), len(r.points), test)
 	return r, err
