@@ -53,6 +53,9 @@ func TestATestThatIsNotListedKeepsTheRaceDetector(t *testing.T) {
 // Each test that the list does not know runs with the race detector, which takes several times as long.
 func TestTheListOfUnracedTestsIsNotStale(t *testing.T) {
 	t.Parallel()
+	if os.Getenv("UNRACED_LIST") == "rewriting" {
+		t.Skip("`make unraced` is about to replace the list")
+	}
 	const mostNewTests = 20
 	tests := declaredTests(t)
 	raced := regexp.MustCompile(`(?m)^# (\d+) other tests`).FindStringSubmatch(unraced)

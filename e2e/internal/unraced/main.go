@@ -80,7 +80,7 @@ func profile(ctx context.Context, binary, test string) (run, error) {
 	defer func() { _ = os.RemoveAll(folder) }()
 	file := filepath.Join(folder, "profile")
 	command := exec.CommandContext(ctx, binary, "-test.run=^"+test+"$", "-test.timeout=10m", "-test.gocoverdir="+folder, "-test.coverprofile="+file)
-	command.Env = append(command.Environ(), "GOCOVERDIR="+folder)
+	command.Env = append(command.Environ(), "GOCOVERDIR="+folder, "UNRACED_LIST=rewriting")
 	began := time.Now()
 	if output, err := command.CombinedOutput(); err != nil {
 		return run{}, fmt.Errorf("%s: %w\n%s", test, err, output)
