@@ -45,14 +45,13 @@ func wantSecretKept(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 
 // observeSettings returns what the nodes and Kubernetes have made of the patches.
 func observeSettings(l *taloslab.Lab, c *taloslab.Cluster) []string {
-	observed := []string{
-		kubectl(l, c, `get nodes -o jsonpath='{range .items[*]}{.metadata.labels} {.spec.taints} {.status.capacity.pods}{end}'`),
-		shell(l, fmt.Sprintf("talosctl --talosconfig %s -n %s get staticpods kube-apiserver -o yaml | grep event-ttl", c.Talosconfig, c.Nodes[0].Address)),
-	}
+	nodes := kubectl(l, c, `get nodes -o jsonpath='{range .items[*]}{.metadata.labels} {.spec.taints} {.status.capacity.pods}{end}'`)
+	flag := shell(l, fmt.Sprintf("talosctl --talosconfig %s -n %s get staticpods kube-apiserver -o yaml | grep event-ttl", c.Talosconfig, c.Nodes[0].Address))
+	observed := make([]string, 0, len(c.Nodes))
 	for _, n := range c.Nodes {
 		observed = append(observed, fmt.Sprintf("%s has the sysctl: %t, and has booted %d times", n.Name, hasSysctl(c, n), n.Boots()))
 	}
-	return observed
+	return append(observed, nodes, flag)
 }
 
 // migrateToDocuments follows docs/howto/migrate-to-documents.md.
