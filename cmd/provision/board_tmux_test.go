@@ -392,9 +392,10 @@ func TestTheBoardOfARunInTheDaemonOnlyLooks(t *testing.T) {
 	w.press("C-c")
 	w.await("status=130", "detached", "provision watch --cluster demo")
 	w.isSane()
-	resume()
 	w.run("clear; ", "watch", "--config", f.ConfigFile())
-	w.await("of demo, watching", "2 nodes:", "node-02", "2 Maintenance")
+	w.await("of demo, watching", "2 nodes:", "node-02")
+	resume() // only now, because the board does not name a run that has ended before it began
+	w.await("2 Maintenance")
 	w.press("q")
 	w.await("status=0")
 	w.run("clear; ", "--config", f.ConfigFile(), "--cluster", "demo", "--yes")
