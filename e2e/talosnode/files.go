@@ -29,6 +29,9 @@ func (s *system) writeUserFiles() bool {
 	const task = "writeUserFiles"
 	s.logTask(task, "starting")
 	if failure := s.createUserFiles(); failure != "" {
+		s.mu.Lock()
+		s.progress.paused = true
+		s.mu.Unlock()
 		s.logTask(task, fmt.Sprintf("%s failed, rebooting in %.0f minutes. You can use talosctl apply-config or talosctl edit mc to fix the issues, error:\n%s",
 			task, constants.FailurePauseTimeout.Minutes(), failure))
 		return false

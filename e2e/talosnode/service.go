@@ -36,7 +36,8 @@ func (s *system) services() []service {
 		return []service{up("apid"), up("auditd"), up("containerd"), up("machined"), up("syslogd"), up("udevd")}
 	}
 	all := []service{up("apid"), up("auditd"), up("containerd"), up("cri"), up("dashboard")}
-	if s.config != nil && s.config.Machine().Type().IsControlPlane() {
+	startsControlPlane := s.config != nil && s.config.Machine().Type().IsControlPlane() && !s.progress.paused
+	if startsControlPlane {
 		etcd := service{"etcd", statePreparing, "Running pre state"}
 		switch {
 		case s.progress.etcdRemoved:
@@ -60,7 +61,7 @@ func (s *system) services() []service {
 		kubelet = kubelet.orCrashed(flagError(s.config.K8sKubeletConfig().ExtraArgs()))
 	}
 	all = append(all, kubelet.orCrashed(s.node.cfg.Faults.KubeletCrash), up("machined"), up("syslogd"))
-	if s.config != nil && s.config.Machine().Type().IsControlPlane() {
+	if startsControlPlane {
 		all = append(all, up("trustd"))
 	}
 	return append(all, up("udevd"))

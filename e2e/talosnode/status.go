@@ -22,6 +22,8 @@ type progress struct {
 	// etcdWaits means that etcd of a control plane accepts a bootstrap. etcd means that this node's
 	// member runs, kubelet that the kubelet runs, and booted that the boot sequence has ended.
 	etcdWaits, etcd, kubelet, booted bool
+	// paused means that a task has stopped the boot sequence before StartAllServices, which adds etcd and trustd.
+	paused bool
 	// etcdPulls means that the image of etcd has not arrived, and bootstrapAsked that a bootstrap
 	// waits for it.
 	etcdPulls, bootstrapAsked bool

@@ -88,8 +88,8 @@ func parseAttempt(line string) (at time.Time, fields logFields, failed, ok bool)
 }
 
 // bootTaskFailure matches what Talos logs before it waits for its reboot (pauseOnFailure in v1alpha1_sequencer_tasks.go).
-// The lines of the error are those up to the next one with the prefix of the logger.
-var bootTaskFailure = regexp.MustCompile(`(\w+) failed, rebooting in \d+ minutes\..*error:\n`)
+// It begins with a literal, because a search for any other pattern would try each byte of the log.
+var bootTaskFailure = regexp.MustCompile(`task (\w+) \(.* failed, rebooting in \d+ minutes\..*error:\n`)
 
 // parseBootLog returns the task that has stopped the boot sequence in a log of machined, or "".
 func parseBootLog(log string) (task, message string) {
@@ -98,12 +98,15 @@ func parseBootLog(log string) (task, message string) {
 		return "", ""
 	}
 	for line := range strings.Lines(log[match[1]:]) {
-		if strings.Contains(line, "[talos]") {
+		if logEntry.MatchString(line) {
 			break
 		}
 		message += logStamp.ReplaceAllString(line, "")
 	}
 	return log[match[2]:match[3]], message
 }
+
+// logEntry matches the first line of an entry of the sequencer, or of the API, which logs each call.
+var logEntry = regexp.MustCompile(`\[talos\]|^(\S+ \S+ )?machined[ /]`)
 
 var logStamp = regexp.MustCompile(`^\d{4}/\d\d/\d\d \d\d:\d\d:\d\d\.\d+ `)

@@ -69,21 +69,36 @@ func TestAFailureThatAnotherLineQuotesIsNone(t *testing.T) {
 	}
 }
 
-func TestTheErrorOfABootTaskEndsAtTheNextLineOfTheSequencer(t *testing.T) {
+const apiCallEntry = "machined 2026/12/29 23:59:01 OK [/cosi.resource.State/Get] 91.2µs unary Success (content-type=application/grpc;talos-role=os:admin)\n"
+
+func TestTheErrorOfABootTaskEndsAtTheNextEntryOfTheLog(t *testing.T) {
 	t.Parallel()
-	const log = "2026/12/29 23:59:00.000001 [talos] task writeUserFiles (1/1): writeUserFiles failed, rebooting in 35 minutes. " +
+	const failure = "[talos] task writeUserFiles (1/1): 2026/12/29 23:59:00 writeUserFiles failed, rebooting in 35 minutes. " +
 		"You can use talosctl apply-config or talosctl edit mc to fix the issues, error:\n" +
-		"1 error occurred:\n\t* file must exist: \"/etc/nothing\"\n" +
-		"2026/12/29 23:59:01.000001 [talos] service[apid](Running): Health check successful\n"
-	task, message := parseBootLog(log)
-	if message = condense(errorList.ReplaceAllString(message, "")); task != "writeUserFiles" || message != `file must exist: "/etc/nothing"` {
-		t.Errorf("found %q with %q", task, message)
+		"1 error occurred:\n\t* file must exist: \"/etc/nothing\"\n"
+	for _, next := range []string{
+		"2026/12/29 23:59:01.000001 [talos] service[apid](Running): Health check successful\n",
+		"2026/12/29 23:59:01.000001 machined OK [/machine.MachineService/Version] 1ms unary Success ()\n",
+		apiCallEntry,
+	} {
+		task, message := parseBootLog(failure + next)
+		if message = condense(errorList.ReplaceAllString(message, "")); task != "writeUserFiles" || message != `file must exist: "/etc/nothing"` {
+			t.Errorf("before %q, found %q with %q", next, task, message)
+		}
+	}
+}
+
+// The polls of an installation fill the megabyte that Talos keeps within minutes.
+func BenchmarkAFullBootLog(b *testing.B) {
+	log := strings.Repeat(apiCallEntry, 1<<20/len(apiCallEntry))
+	for b.Loop() {
+		parseBootLog(log)
 	}
 }
 
 func FuzzControllerLog(f *testing.F) {
 	f.Add(logOf("0 start", "0.1 fail", "1 start"))
-	f.Add("a failed, rebooting in 1 minutes. error:\n{")
+	f.Add("task a (1/1): a failed, rebooting in 1 minutes. error:\n{")
 	f.Fuzz(func(t *testing.T, log string) {
 		for _, run := range parseControllerLog(log) {
 			if run.failures < 1 || run.failures > strings.Count(log, controllerFailed) || printable(run.name) != run.name {

@@ -144,8 +144,10 @@ func readConfigTime(ctx context.Context, c *session) time.Time {
 	return r.Metadata().Updated()
 }
 
+// readBootTasks reads up to a megabyte, and a control plane is booting for as long as it waits for the others. So it leaves
+// out a node that is known to have the etcd service, which only the last task adds (StartAllServices).
 func (r *Running) readBootTasks(ctx context.Context, c *session) error {
-	if r.Stage != runtime.MachineStageBooting.String() {
+	if r.Stage != runtime.MachineStageBooting.String() || r.Etcd.State != "" {
 		return nil
 	}
 	log, err := readLog(ctx, c, "machined", -1) // it also has a line for each API call

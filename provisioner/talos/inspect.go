@@ -64,14 +64,14 @@ func (r *Running) read(ctx context.Context, c *session) error {
 		},
 		r.readSystemVolume,
 		func(ctx context.Context, c *session) error { return readIdentity(ctx, c, &r.Facts) },
-		r.readHostname, r.readInstall, r.readSchematic, r.readRole, r.readBootID, r.readKubernetes, r.readStaticPods, r.readConvergence, r.readLimits,
+		r.readHostname, r.readInstall, r.readSchematic, r.readRole, r.readBootID, r.readKubernetes, r.readStaticPods, r.readLimits,
 		func(ctx context.Context, c *session) error {
 			if err := r.readServices(ctx, c); err != nil {
 				return unlessAbsent("the services", err)
 			}
 			return nil
-
 		},
+		r.readConvergence,
 	} {
 		if err := part(ctx, c); err != nil {
 			failed = append(failed, err)
