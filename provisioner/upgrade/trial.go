@@ -158,6 +158,9 @@ func (n *node) awaitUndo(ctx context.Context) (string, error) {
 	}
 	for since, deadline := time.Now(), time.Now().Add(limits.Verify); ; {
 		switch host, problem := n.locate(ctx); {
+		case problem == "" && time.Now().Before(deadline) && n.isAPIDown(ctx):
+			// The outage may have another cause, so it does not fail a healthy node at the deadline.
+			since = time.Now()
 		case problem == "" && time.Since(since) >= settle:
 			return host, nil
 		case problem == "":
@@ -204,4 +207,16 @@ func (n *node) isObjectNotReady(ctx context.Context, name string) bool {
 	}
 	object, err := n.r.nodeObject(ctx, name)
 	return err == nil && !object.Ready
+}
+
+// isAPIDown asks Kubernetes after the rollback of a control plane, because an API server without probes is a ready pod before
+// it serves. The run could not release its Lease then, and the plan of the revert would be refused (I24).
+func (n *node) isAPIDown(ctx context.Context) bool {
+	if n.record.Role != ControlPlane || n.r.o.NoDrain || n.record.Repair {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
+	defer cancel()
+	_, err := n.r.o.Kubernetes.Nodes(ctx)
+	return err != nil
 }
