@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -37,6 +38,51 @@ func TestI12AFlagThatTheTargetRefusesEndsTheUpgradeBeforeTheFirstReboot(t *testi
 	provision(t, append(strings.Fields(remedy[1]), "--yes", "--no-drain", "--config", s.ConfigFile())...).says(t, exitDone)
 	s.upgradeTo(after, "--yes").says(t, exitDone)
 	s.allRun(after)
+}
+
+func TestTheRemedyForARefusedFlagFitsWhatTheInventoryHas(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name, patch, talosVersion string
+		// obstacle is the version of Talos that would refuse the inventory's config.
+		obstacle string
+	}{
+		{name: "another flag that the target refuses", patch: "cluster: {etcd: {extraArgs: {tls-min-version: TLS1.2}}}\n", talosVersion: before, obstacle: after},
+		{name: "a document that needs the target", patch: "{apiVersion: v1alpha1, kind: SysctlConfig, params: {vm.swappiness: '1'}}\n", talosVersion: after, obstacle: before},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			s := newSiteWithOneMaskSize(t)
+			put(t, s.Fleet, "p.yaml", tc.patch)
+			edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosVersion: "+before, "talosVersion: "+tc.talosVersion)
+			s.upgradeTo(after, "--dry-run").says(t, exitRefused, "not work with Talos "+tc.obstacle, "node-cidr-mask-size-ipv4")
+		})
+	}
+}
+
+func TestARefusedFlagIsNamedAlthoughTheInventorysConfigCannotBeRendered(t *testing.T) {
+	t.Parallel()
+	s := newSiteWithOneMaskSize(t)
+	put(t, s.Fleet, "p.yaml", "machine: {noSuchKey: 1}\n")
+	refused := s.upgradeTo(after, "--dry-run")
+	refused.says(t, exitRefused, "(config-refused)", "node-cidr-mask-size-ipv4")
+	if output := refused.out + refused.err; strings.Contains(output, "config apply") {
+		t.Errorf("it names a command that would fail:\n%s", output)
+	}
+}
+
+func TestTheManualShowsTheRealRefusalOfAFlag(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/upgrades.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ofThisSite := strings.NewReplacer("configs/k8s-prod/controlplane/pods.yaml", "p.yaml", "k8s-prod", "prod", "v1.14.1", after).Replace(string(page))
+	shown := regexp.MustCompile(`(refused \(config-refused\): .*)\n +(-> .*)`).FindStringSubmatch(ofThisSite)
+	if shown == nil {
+		t.Fatal("docs/upgrades.md shows no refusal")
+	}
+	newSiteWithOneMaskSize(t).upgradeTo(after, "--dry-run").says(t, exitRefused, shown[1:]...)
 }
 
 func TestTheDaemonReplacesAFlagBeforeItUpgrades(t *testing.T) {
