@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"syscall"
-	"time"
 )
 
 // process is a program that ends with this process.
@@ -18,9 +17,6 @@ type process struct {
 	done    chan struct{}
 	err     error // how it ended, once done is closed
 }
-
-// grace is how long a program may take to end.
-const grace = 20 * time.Second
 
 // start runs a program and writes its output to a file. Pdeathsig takes the thread that starts a
 // child for its parent, so this thread is kept until the child ends.
@@ -68,27 +64,15 @@ func (p *process) keepLog() string {
 	return "see " + kept.Name()
 }
 
-// kill ends the program at once.
-func (p *process) kill() {
-	_ = p.command.Process.Kill() // it may have ended
-	<-p.done
-}
-
-// stop ends the program, first with a signal that it can handle. It is no error if the program
-// never started.
+// stop kills the program, because its data is thrown away, and a graceful shutdown would wait for every open watch.
+// It is no error if the program never started, or has ended.
 func (p *process) stop() error {
 	if p == nil {
 		return nil
 	}
-	if err := p.command.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	if err := p.command.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("stop %s: %w", p.command.Path, err)
 	}
-	timer := time.NewTimer(grace)
-	defer timer.Stop()
-	select {
-	case <-p.done:
-	case <-timer.C:
-		p.kill()
-	}
+	<-p.done
 	return nil
 }

@@ -26,7 +26,9 @@ type object = map[string]any
 // Reconfigure replaces kube-apiserver with one that has the settings of a control plane's machine config. etcd keeps its
 // data. It returns when the server is alive, because one that cannot decrypt a Secret never gets ready.
 func (a *API) Reconfigure(ctx context.Context, cfg talos.Config) error {
-	a.server.kill() // it would wait for the watches of the kubelet
+	if err := a.server.stop(); err != nil {
+		return err
+	}
 	o := a.options
 	o.MachineConfig, o.Authority = cfg, cfg.K8sAPIServerCAConfig().IssuingCA()
 	if err := a.makeKeys(o); err != nil {
