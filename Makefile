@@ -32,6 +32,8 @@ QEMU      := ./e2e ./e2e/qemu
 QEMUSHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1,-p 2 -parallel 3)
 # These labs run beside other tests, because they are idle most of their time.
 LABS      := ./e2e/cluster ./e2e/managed
+# A lab with three control planes needs most of a core and 4 GB. More labs than cores only starve each other.
+LABSHARED := $(or $(filter 1 2 3,$(shell nproc 2>/dev/null)),4)
 # The release check runs all tests of e2e/install.
 APART     := $(QEMU) $(LABS) ./e2e/install
 # These libraries only compute: keys, signatures, YAML and regular expressions. The race detector would
@@ -95,7 +97,7 @@ e2e-lab:
 	$(STATIC) E2E=required $(GOTESTSUM) --jsonfile bin/tests/cluster.json -- $(GOTEST) -p 2 $(TESTFLAGS) $(LABS)
 
 e2e-cluster: deps-cluster ## Install, change and upgrade clusters of real Talos in containers (root)
-	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -timeout 180m -parallel 4 -v $(TESTFLAGS) ./e2e/cluster
+	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -timeout 240m -parallel $(LABSHARED) -v $(TESTFLAGS) ./e2e/cluster
 
 e2e-vm: deps-vm ## Install, upgrade, roll back and wipe real Talos on a machine in QEMU (root; two idle cores)
 	$(STATIC) E2E=required CLUSTER=vm go test $(GOTEST) -timeout 180m -v -run TestAVirtualMachine $(TESTFLAGS) ./e2e/cluster

@@ -14,6 +14,10 @@ import (
 
 const realRunc = "/usr/libexec/runc"
 
+// frequentSnapshots keeps a restarted etcd from replaying the joins of its members. etcd 3.7.1 would take a join that it had
+// refused for a peer (applyConfChange in etcdserver/server.go), and the TLS handshakes with that one take half a core.
+const frequentSnapshots = "ETCD_SNAPSHOT_COUNT=200"
+
 // wrapRunc fits the bundle of a new container to a node without cgroup controllers and without
 // privileges on the host, and then runs the real runc.
 func wrapRunc(args []string) error {
@@ -35,6 +39,11 @@ func editBundle(file string) error {
 		return err
 	}
 	spec.Linux.Resources, spec.Process.OOMScoreAdj, spec.Process.Rlimits = nil, nil, nil
+	// Dozens of mostly idle Go programs share the host. With more processors, each spends much of its time waking its own threads.
+	spec.Process.Env = append(spec.Process.Env, "GOMAXPROCS=1")
+	if strings.HasSuffix(spec.Process.Args[0], "/etcd") {
+		spec.Process.Env = append(spec.Process.Env, frequentSnapshots)
+	}
 	if strings.HasSuffix(spec.Process.Args[0], "/kubelet") {
 		spec.Mounts = shareKernelFiles(spec.Mounts)
 	}
