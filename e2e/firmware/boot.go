@@ -45,9 +45,11 @@ type boot struct {
 	relay   *Relay
 	lease   lease
 	http    *http.Client
-	random  *rand.Rand
 	log     *slog.Logger
 	outcome Outcome
+	// Both ends of a transfer retransmit, so the number of its packets depends on timing. It must not decide which
+	// DHCP packets are lost afterwards.
+	dhcpLoss, tftpLoss *rand.Rand
 }
 
 // NetworkBoot boots the machine from the network once: the ROM uses DHCP and loads the boot file by
@@ -108,8 +110,9 @@ func (m Machine) newBoot(r *Relay) (*boot, error) {
 	_, _ = seed.Write(mac)
 	b := &boot{
 		machine: m, profile: p, nics: nics, mac: mac, relay: r,
-		random: rand.New(rand.NewPCG(seed.Sum64(), m.Faults.Seed)),
-		log:    m.Log.With("mac", mac.String()),
+		dhcpLoss: rand.New(rand.NewPCG(seed.Sum64(), m.Faults.Seed)),
+		tftpLoss: rand.New(rand.NewPCG(m.Faults.Seed, seed.Sum64())),
+		log:      m.Log.With("mac", mac.String()),
 	}
 	b.http = b.newHTTPClient()
 	return b, nil
@@ -268,8 +271,8 @@ func (b *boot) step(format string, args ...any) {
 }
 
 // lost decides whether a UDP packet is lost.
-func (b *boot) lost() bool {
-	return b.machine.Faults.Loss > 0 && b.random.Float64() < b.machine.Faults.Loss
+func (b *boot) lost(random *rand.Rand) bool {
+	return b.machine.Faults.Loss > 0 && random.Float64() < b.machine.Faults.Loss
 }
 
 // sourceIP returns the address to send from. This is the leased one if this host has it, which on

@@ -184,7 +184,7 @@ func (b *boot) collectOffers(ctx context.Context, c client, discover *dhcpv4.DHC
 // ask sends a packet until a wanted reply arrives or all tries are used up.
 func (b *boot) ask(ctx context.Context, c client, packet *dhcpv4.DHCPv4, replies <-chan *dhcpv4.DHCPv4, tries []time.Duration, wanted func(*dhcpv4.DHCPv4) bool) (*dhcpv4.DHCPv4, error) {
 	for n, try := range tries {
-		if !b.lost() {
+		if !b.lost(b.dhcpLoss) {
 			if err := b.relay.send(packet); err != nil {
 				return nil, fmt.Errorf("%s: sending a DHCP %s: %w", c.name, packet.MessageType(), err)
 			}
@@ -193,7 +193,7 @@ func (b *boot) ask(ctx context.Context, c client, packet *dhcpv4.DHCPv4, replies
 		for waiting := true; waiting; {
 			select {
 			case reply := <-replies:
-				if !b.lost() && wanted(reply) {
+				if !b.lost(b.dhcpLoss) && wanted(reply) {
 					return reply, nil
 				}
 			case <-timeout:

@@ -69,7 +69,7 @@ type Faults struct {
 	// StopAfterLease makes the machine take its DHCP lease and never request a boot file.
 	StopAfterLease bool
 	// Loss is the share of UDP packets that are lost in each direction, from 0 to below 1. The same
-	// MAC and Seed always lose the same packets.
+	// MAC and Seed always lose the same DHCP packets.
 	Loss float64
 	Seed uint64
 	// HTTPRate is the maximum number of bytes a second that the machine downloads by HTTP. 0 means

@@ -167,7 +167,7 @@ func (t *transfer) read(ctx context.Context, deadline time.Time) ([]byte, error)
 			return nil, err
 		}
 		from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
-		if !t.fromPeer(from) || n < 4 || t.boot.lost() {
+		if !t.fromPeer(from) || n < 4 || t.boot.lost(t.boot.tftpLoss) {
 			continue
 		}
 		packet := t.buffer[:n]
@@ -194,7 +194,7 @@ func (t *transfer) send(packet []byte) {
 	if !to.IsValid() {
 		to = t.server
 	}
-	if !t.boot.lost() {
+	if !t.boot.lost(t.boot.tftpLoss) {
 		_, _ = t.conn.WriteToUDPAddrPort(packet, to)
 	}
 }

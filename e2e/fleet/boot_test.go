@@ -104,6 +104,10 @@ func TestMachinesMisbehaveAsTheirFaultsSay(t *testing.T) {
 	good, silent, never, stuck, hung, wrong, lossy, post, slow, stranger, spare := f.machines[0], f.machines[1], f.machines[2], f.machines[3],
 		f.machines[4], f.machines[5], f.machines[6], f.machines[7], f.machines[8], f.machines[9], f.machines[10]
 	for _, m := range []*Machine{good, lossy, slow} {
+		eventually(t, fmt.Sprintf("%v has ended its boot", m.Wrong), func() bool { return len(m.Boots()) > 0 })
+		if boot := m.Boots()[0]; boot.Err != nil {
+			t.Fatalf("%v: %v", m.Wrong, boot.Err)
+		}
 		eventually(t, fmt.Sprintf("%v is up", m.Wrong), func() bool { return m.truth().Up == "maintenance" })
 		if o := (talos.Prober{}).Probe(t.Context(), m.IP.String()); !o.Up() || o.Facts.UUID != m.Hardware.UUID {
 			t.Errorf("%v: at its address: %+v", m.Wrong, o)
