@@ -18,13 +18,17 @@ LYCHEE    := PATH="$$PATH:$(CACHE)/lychee/bin" lychee --offline --include-fragme
 # `make lint` runs vet.
 CACHED    := -vet=off -timeout 60m
 GOTEST    := -count=1 $(CACHED)
-# With the test cache. TEST_RUN turns it off where a test builds a program or starts a fleet: see needs.NoCache.
+# With the test cache. TEST_RUN turns it off where a test builds a program: see needs.NoCache.
+# So does TEST_INPUTS where a test starts a fleet or another program, unless .ci/run has set it.
+RUNID     := $$$$-$$(date +%s)
+NEWRUN    := TEST_RUN=$(RUNID) TEST_INPUTS=$(or $(TEST_INPUTS),$(RUNID))
 # The compiler needs a fifth less time with this GOGC.
-NEWRUN    := TEST_RUN=$$$$-$$(date +%s)
 SHORTTEST  = $(STATIC) GOGC=400 $(NEWRUN) go test -short $(CACHED) $(SHARED) $(TESTFLAGS)
 E2ETEST   := $(if $(filter 1,$(FULL)),$(GOTEST),$(CACHED))
 # Most tests wait for timers rather than for a processor, so several of them share one.
 SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -parallel 6)
+# A fleet test polls while it waits. The more of them wait together, the fewer polls a run has.
+PLAINSHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),$(SHARED),-p 3 -parallel 9)
 # With the race detector they compute much more, and too many at once would starve each other.
 RACESHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1 -parallel 3,-p 3 -parallel 5)
 # The packages that boot machines in QEMU run when all others have ended. Firmware waits a third of its time.
@@ -40,13 +44,13 @@ APART     := $(QEMU) $(LABS) ./e2e/install
 # spend much of its time in them, so they are compiled without it.
 UNWATCHED := $(addprefix crypto/internal/fips140/,bigmod edwards25519/... mlkem nistec/fiat sha3) regexp gopkg.in/yaml.v3 go.yaml.in/yaml/...
 export RACEFLAGS := $(foreach library,$(UNWATCHED),-gcflags=$(library)=-race=false)
-# By default, each process with the race detector sleeps for a second before it exits. The tools that
-# tests build need no cgo, and so they share their compiled packages with the other targets.
+# By default, each process with the race detector sleeps for a second before it exits.
 RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0 E2E=required $(NEWRUN)
-RACETEST  := -race $(RACEFLAGS) -exec 'env CGO_ENABLED=0'
+# Do not add -exec, which turns the test cache off.
+RACETEST  := -race $(RACEFLAGS)
 GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg
 
-.PHONY: help build cross check test stress unit e2e e2e-race e2e-plain e2e-qemu e2e-lab e2e-cluster e2e-vm e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps deps-cluster deps-vm clean
+.PHONY: help build cross check test stress unit e2e e2e-race race-build e2e-plain e2e-qemu e2e-lab e2e-cluster e2e-vm e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps deps-cluster deps-vm clean
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -83,10 +87,14 @@ e2e-race:
 	packages=$$(bash e2e/packages.sh race $(APART)); \
 	  $(RACE) UNRACED=$(if $(filter 1,$(FULL)),,skip) $(GOTESTSUM) --jsonfile bin/tests/race.json -- $(RACETEST) $(E2ETEST) $(RACESHARED) $(TESTFLAGS) $$packages
 
+# .ci/run compiles for e2e-race while e2e-plain runs.
+race-build:
+	packages=$$(bash e2e/packages.sh race $(APART)); $(RACE) go list -export -test $(RACETEST) $$packages >/dev/null
+
 e2e-plain:
 ifneq ($(FULL),1)
 	packages=$$(bash e2e/packages.sh plain $(APART)); \
-	  $(STATIC) E2E=required $(NEWRUN) UNRACED=only $(GOTESTSUM) --jsonfile bin/tests/plain.json -- $(CACHED) $(SHARED) $(TESTFLAGS) $$packages
+	  $(STATIC) E2E=required $(NEWRUN) UNRACED=only $(GOTESTSUM) --jsonfile bin/tests/plain.json -- $(CACHED) $(PLAINSHARED) $(TESTFLAGS) $$packages
 endif
 
 # VARIANTS=skip runs only the tests of the README's commands, of which one boots a machine.

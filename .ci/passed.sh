@@ -14,14 +14,17 @@ RELEASE_INPUTS=(
   deploy Dockerfile .dockerignore .github LICENSE tools e2e/install
   cmd/provision/settings ':(glob)cmd/provision/serve*.go' docs/examples docs/install.md docs/operations.md
 )
+# Go's test cache does not see the files that the child process of a test reads, such as a Helm chart.
+PROGRAMS_INPUTS=(. ':!*.go' ':!*.md')
 
-# digest_of firmware|release prints a digest of the stage's files as they are now, of Go, and of the system's packages.
+# digest_of firmware|release|programs prints a digest of the stage's files as they are now, of Go, and of the system's packages.
 # It prints nothing outside a git checkout.
 digest_of() {
   local -n inputs=${1^^}_INPUTS
   git rev-parse --git-dir >/dev/null 2>&1 || return 0
   {
     go version
+    uname -r
     dpkg-query --show 2>&1 || true
     # A file that was deleted is still listed, and the error takes its place.
     git ls-files -z --cached --others --exclude-standard -- "${COMMON_INPUTS[@]}" "${inputs[@]}" | sort -z | xargs -0 sha256sum 2>&1 || true

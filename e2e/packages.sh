@@ -6,7 +6,7 @@
 #   short  the rest, for `make test`
 #
 # The lists follow from the code, so a new package or goroutine needs no entry here.
-# cmd/provision is in the first two, and divides its tests itself: see unraced_test.go there.
+# A package that calls needs.SplitTests is in the first two.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 run=${1:?name the run: race, plain or short}
@@ -15,7 +15,7 @@ shift
 # These start goroutines, but the race detector would find nothing new in their own tests.
 WITHOUT_DETECTOR=(
 	# The product runs in other processes, which do not have the detector.
-	./e2e/chaos
+	./cmd/fleetsim ./e2e/chaos
 	# The raced fleet tests of cmd/provision run these emulators.
 	./bmc/redfishtest ./e2e/firmware ./e2e/fleet ./e2e/internal/contract ./e2e/kubeapi ./e2e/talosnode
 	# They also run the one loop over nodes that each of these has. Their own tests mostly generate configs.
@@ -28,7 +28,7 @@ go list -test -f '{{.ImportPath}} {{join .Deps " "}}' ./... | while read -r bina
 	package=.${binary#"$module"} package=${package%.test}
 	if [[ " $* " == *" $package "* ]]; then
 		continue
-	elif [ "$package" = ./cmd/provision ]; then
+	elif grep -qF 'needs.SplitTests(' "$package"/*_test.go; then
 		belongs='race plain'
 	elif [ "${FULL:-}" = 1 ]; then
 		belongs=race

@@ -88,6 +88,7 @@ func lateness(t *testing.T) func() time.Duration {
 func TestTheFirstCommandsOfTheReadmeAreNeverSilent(t *testing.T) {
 	needs.E2E(t, "runs a demo")
 	needs.Program(t, "make")
+	needs.NoCache() // make builds the programs
 	page, err := os.ReadFile("../../README.md")
 	if err != nil {
 		t.Fatal(err)

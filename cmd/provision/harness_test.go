@@ -1,3 +1,6 @@
+// Each poll of an emulated node is a TLS handshake, and ML-KEM makes that slower. The tests in e2e keep it.
+//go:debug tlsmlkem=0
+
 package main
 
 import (
@@ -27,7 +30,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asProvision) != "" {
 		main()
 	}
-	if err := splitTests(); err != nil {
+	if err := needs.SplitTests(unracedPattern()); err != nil {
 		log.Fatal(err)
 	}
 	os.Exit(m.Run())

@@ -2,8 +2,6 @@ package main
 
 import (
 	_ "embed"
-	"flag"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -22,22 +20,6 @@ func unracedTests() []string { return regexp.MustCompile(`(?m)^Test\w+$`).FindAl
 
 // unracedPattern matches the names of these tests.
 func unracedPattern() string { return "^(" + strings.Join(unracedTests(), "|") + ")$" }
-
-// splitTests lets the Makefile run the listed tests alone (UNRACED=only), and all others (UNRACED=skip).
-// One pattern decides both, so every test is in one of the two runs, and a new one has the race detector.
-// Flags would not do: they count for all packages of a run. -run and -skip have priority.
-func splitTests() error {
-	flag.Parse()
-	part := os.Getenv("UNRACED")
-	name, known := map[string]string{"only": "test.run", "skip": "test.skip"}[part]
-	switch {
-	case !known && part != "":
-		return fmt.Errorf("UNRACED is %q: it can be only or skip", part)
-	case !known || flag.Lookup(name).Value.String() != "":
-		return nil
-	}
-	return flag.Set(name, unracedPattern())
-}
 
 func TestATestThatIsNotListedKeepsTheRaceDetector(t *testing.T) {
 	t.Parallel()

@@ -28,7 +28,7 @@ const fastUpgrade = `upgrade:
   poll: 100ms
   grace: 300ms
   leaseDuration: 2m
-  leaseRenew: 200ms
+  leaseRenew: 2s
 `
 
 // upgradeSite is a fleet with a cluster installed on its disks. The cluster runs v1.13.4, or the

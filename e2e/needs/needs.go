@@ -15,7 +15,7 @@ func E2E(t testing.TB, reason string) {
 	if testing.Short() {
 		t.Skipf("left to `make e2e`: the test %s", reason)
 	}
-	NoCache() // the cache does not see the programs and the kernel that such a test uses
+	cacheOnlyInCI() // the cache does not see the programs and the kernel that such a test uses
 }
 
 // Full leaves the test to `make e2e FULL=1`, which every release runs. It is for a rare variant of

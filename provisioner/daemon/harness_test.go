@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,15 @@ import (
 
 // patience is the time after which a wait fails its test.
 const patience = 90 * time.Second
+
+// logLevel is that of errors, unless DAEMON_LOG is set. A daemon that logs warnings reads its conditions every ten seconds,
+// which is most of the work of a test that lets days pass.
+func logLevel() slog.Level {
+	if os.Getenv("DAEMON_LOG") != "" {
+		return slog.LevelInfo
+	}
+	return slog.LevelError
+}
 
 // fakeHost is a site in which no BMC can be reached.
 type fakeHost struct {
@@ -118,7 +128,7 @@ func newDaemon(t *testing.T, h *fakeHost) *Daemon {
 	t.Helper()
 	d, err := New(Options{
 		Store: h.state, Host: h, Site: h.site, Settings: Settings{AutoInstall: true},
-		Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: logLevel()})),
 	})
 	if err != nil {
 		t.Fatal(err)
