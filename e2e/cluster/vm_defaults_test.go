@@ -9,7 +9,7 @@ import (
 
 // A container ignores the three defaults of the version contract that this test checks.
 func TestAVirtualMachineIsInstalledWithTheDefaults(t *testing.T) {
-	runVM(t, taloslab.VMSpec{Containers: 1, Talos: taloslab.TalosVersion}, func(s *vmSite) {
+	runVM(t, taloslab.VMSpec{Talos: taloslab.TalosVersion}, func(s *vmSite) {
 		s.runSteps(
 			vmStep{"the README takes it from powered off to Ready", (*vmSite).install},
 			vmStep{"it runs the defaults of the version contract", (*vmSite).expectDefaults},

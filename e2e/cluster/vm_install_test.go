@@ -39,9 +39,7 @@ spec:
 func (s *vmSite) followReadme(inMaintenance func()) {
 	configured := false
 	for _, command := range s.readme {
-		if !s.isControlPlane() {
-			command = regexp.MustCompile(`--control-planes \S+`).ReplaceAllString(command, "--control-planes node-01")
-		}
+		command = regexp.MustCompile(`--control-planes \S+`).ReplaceAllString(command, "--control-planes node-01")
 		if configured {
 			// The run from powered off to Ready is typed in its short form, so that both forms are covered.
 			command = strings.Replace(command, "provision install ", "provision ", 1)
@@ -55,8 +53,6 @@ func (s *vmSite) followReadme(inMaintenance func()) {
 	}
 	s.expect(s.ready(s.lab.Talos, s.lab.Talos))
 }
-
-func (s *vmSite) isControlPlane() bool { return s.containers > 1 }
 
 func (s *vmSite) install() {
 	s.followReadme(func() {})
@@ -90,15 +86,12 @@ func (s *vmSite) fitInventory(command string) {
 	case strings.HasPrefix(command, "provision cluster init"):
 		l.SetKeys("nodes/k8s-prod/_defaults.yaml", "kubernetesVersion: "+taloslab.NewKubernetes+"\n")
 		patches := l.Patches(l.Contract())
-		for i := range s.containers {
-			name := fmt.Sprintf("node-%02d", i+1)
-			l.SetKeys("nodes/k8s-prod/"+name+".yaml", "interface: "+taloslab.NIC+"\n")
-			l.WriteFile("configs/k8s-prod/node/"+name+"/lab.yaml", patches.Container)
-		}
+		l.SetKeys("nodes/k8s-prod/node-01.yaml", "interface: "+taloslab.NIC+"\n")
+		l.WriteFile("configs/k8s-prod/node/node-01/lab.yaml", patches.Container)
 		l.WriteFile("configs/k8s-prod/controlplane/lab.yaml", patches.ControlPlane)
 		l.WriteFile("configs/k8s-prod/controlplane/lab-cni.yaml", patches.CNI)
-		l.WriteFile("configs/k8s-prod/node/"+s.name+"/lab.yaml", patches.VM)
-		l.WriteFile("configs/k8s-prod/node/"+s.name+"/volume.yaml", userVolume)
+		l.WriteFile("configs/k8s-prod/node/"+vmName+"/lab.yaml", patches.VM)
+		l.WriteFile("configs/k8s-prod/node/"+vmName+"/volume.yaml", userVolume)
 		// Then one run goes the whole way, from powered off to Ready.
 		if err := s.vm.PowerOff(s.Context()); err != nil {
 			s.Fatal(err)

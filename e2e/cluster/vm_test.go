@@ -20,7 +20,7 @@ import (
 
 // A boot under TCG takes minutes, so one machine goes through all steps, each from where the last has left it.
 func TestAVirtualMachineIsInstalledUpgradedAndWiped(t *testing.T) {
-	runVM(t, taloslab.VMSpec{Containers: 1, Talos: taloslab.PreviousTalos}, func(s *vmSite) {
+	runVM(t, taloslab.VMSpec{Talos: taloslab.PreviousTalos}, func(s *vmSite) {
 		s.runSteps(
 			vmStep{"the README takes it from powered off to Ready", (*vmSite).install},
 			vmStep{"a broken version is rolled back, although the upgrade was killed during the installation", (*vmSite).killBrokenUpgrade},
@@ -41,10 +41,7 @@ func runVM(t *testing.T, spec taloslab.VMSpec, test func(*vmSite)) {
 	}
 	readme := lab.ReadmeCommands(t, "../../README.md", false)
 	taloslab.RunVM(t, spec, 110*time.Minute, func(l *taloslab.Lab, vm *taloslab.VM) {
-		s := &vmSite{T: t, lab: l, vm: vm, readme: readme, containers: spec.Containers}
-		s.name = fmt.Sprintf("node-%02d", spec.Containers+1)
-		s.address = fmt.Sprintf("10.40.0.%d", spec.Containers+11)
-		test(s)
+		test(&vmSite{T: t, lab: l, vm: vm, readme: readme, address: "10.40.0.12"})
 	})
 }
 
@@ -75,15 +72,12 @@ const (
 	talosconfig = "configs/k8s-prod/talosconfig"
 )
 
-// vmSite is the user's folder with a cluster of containers and the VM.
+// vmSite is the user's folder with a cluster of one container and the VM.
 type vmSite struct {
 	*testing.T
 	lab    *taloslab.Lab
 	vm     *taloslab.VM
 	readme []string
-	// containers are the first nodes, and control planes. Beside two of them, the VM is the third.
-	containers int
-	name       string
 	// address is where the VM answers now.
 	address string
 }
@@ -139,7 +133,7 @@ type vmState struct {
 
 func (s *vmSite) observe(ctx context.Context) (state vmState, err error) {
 	var node corev1.Node
-	if err := s.kubernetes().Get().Resource("nodes").Name(s.name).Do(ctx).Into(&node); err != nil {
+	if err := s.kubernetes().Get().Resource("nodes").Name(vmName).Do(ctx).Into(&node); err != nil {
 		return state, err
 	}
 	state = vmState{OS: node.Status.NodeInfo.OSImage, Ready: taloslab.NodeReady(node), Cordoned: node.Spec.Unschedulable}

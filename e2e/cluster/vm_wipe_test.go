@@ -24,7 +24,7 @@ func TestAVirtualMachinesDataDisksAreCleaned(t *testing.T) {
 	disks := []taloslab.VMDisk{lvm1, lvm2, ceph1, ceph2, gpt1, mbr1, bystander}
 	for _, version := range []string{taloslab.TalosVersion, taloslab.PreviousTalos} {
 		t.Run(version, func(t *testing.T) {
-			runVM(t, taloslab.VMSpec{Containers: 1, Talos: version, Disks: disks}, (*vmSite).cleanDataDisks)
+			runVM(t, taloslab.VMSpec{Talos: version, Disks: disks}, (*vmSite).cleanDataDisks)
 		})
 	}
 }

@@ -42,14 +42,13 @@ type VM struct {
 
 // VMSpec describes a lab with a VM.
 type VMSpec struct {
-	// Containers is the number of machines in the rack, and Talos their version. The VM can boot any version.
-	Containers int
-	Talos      string
+	// Talos is the version of the container. The VM can boot any version.
+	Talos string
 	// Disks are further, empty disks of the VM, from /dev/vdd on.
 	Disks []VMDisk
 }
 
-// RunVM runs test in a new lab with machines that are off: those of a rack, for control planes in
+// RunVM runs test in a new lab with two machines that are off: one in a rack, for a control plane in
 // container mode, and a VM. The Image Factory serves the VM's boot files.
 func RunVM(t *testing.T, spec VMSpec, limit time.Duration, test func(*Lab, *VM)) {
 	t.Helper()
@@ -58,9 +57,9 @@ func RunVM(t *testing.T, spec VMSpec, limit time.Duration, test func(*Lab, *VM))
 		needs.Lacking(t, "%v", err)
 	}
 	run(t, spec.Talos, limit, "talos/"+BrokenTalos, "make deps-vm", func(l *Lab) {
-		l.packImages(spec.Containers + 1)
+		l.packImages(2)
 		l.serveRegistry(vmRegistryAddress, l.writeVMImage)
-		l.startRack(spec.Containers, vmVersions, readBootFile)
+		l.startRack(1, vmVersions, readBootFile)
 		test(l, l.newVM(spec))
 	})
 }
@@ -90,7 +89,7 @@ func (l *Lab) newVM(spec VMSpec) *VM {
 		Profile: redfishtest.Supermicro(), Machine: vm.Machine, Username: "provisioner", Password: BMCPassword,
 		Serial: c.Serial, BoardSerial: c.BoardSerial, ChassisSerial: c.ChassisSerial, UUID: c.UUID, Model: c.Product, MACs: []string{c.MAC, c.SecondMAC},
 	})
-	vmBMC := fmt.Sprintf("10.99.0.%d", 2+spec.Containers) // it follows the BMCs of the rack
+	const vmBMC = "10.99.0.3" // it follows the BMC of the rack
 	l.Shell("ip address add " + vmBMC + "/32 dev lo")
 	l.check(vm.BMC.Start(vmBMC + ":443"))
 	l.t.Cleanup(vm.BMC.Close)
