@@ -27,8 +27,6 @@ SHORTTEST  = $(STATIC) GOGC=400 $(NEWRUN) go test -short $(CACHED) $(SHARED) $(T
 E2ETEST   := $(if $(filter 1,$(FULL)),$(GOTEST),$(CACHED))
 # Most tests wait for timers rather than for a processor, so several of them share one.
 SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -parallel 6)
-# A fleet test polls while it waits. The more of them wait together, the fewer polls a run has.
-PLAINSHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),$(SHARED),-p 3 -parallel 9)
 # With the race detector they compute much more, and too many at once would starve each other.
 RACESHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1 -parallel 3,-p 3 -parallel 5)
 # The packages that boot machines in QEMU run when all others have ended. Firmware waits a third of its time.
@@ -94,7 +92,7 @@ race-build:
 e2e-plain:
 ifneq ($(FULL),1)
 	packages=$$(bash e2e/packages.sh plain $(APART)); \
-	  $(STATIC) E2E=required $(NEWRUN) UNRACED=only $(GOTESTSUM) --jsonfile bin/tests/plain.json -- $(CACHED) $(PLAINSHARED) $(TESTFLAGS) $$packages
+	  $(STATIC) E2E=required $(NEWRUN) UNRACED=only $(GOTESTSUM) --jsonfile bin/tests/plain.json -- $(CACHED) $(SHARED) $(TESTFLAGS) $$packages
 endif
 
 # VARIANTS=skip runs only the tests of the README's commands, of which one boots a machine.
