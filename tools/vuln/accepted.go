@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 )
@@ -43,8 +45,23 @@ type judgement struct {
 	now      time.Time
 }
 
-// report prints every finding, and returns an error if one is not accepted, or not any more. A newer Go corrects those of
+// isFatal reports whether a finding is an error if it is called and not accepted. A newer Go corrects those of
 // the standard library without a change of the code. Therefore they are errors only for a release.
+func (by judgement) isFatal(f finding) bool {
+	return by.release || !strings.HasPrefix(f.module, "stdlib@")
+}
+
+// reportImports prints the result of a scan of imports that has no fatal finding.
+func reportImports(out io.Writer, found findings) error {
+	text := fmt.Sprintf("vulnerabilities: %d known in the required modules, %d of them in imported packages\n", found.checked, len(found.packages))
+	if ids := slices.Sorted(maps.Keys(found.packages)); len(ids) > 0 {
+		text += "  all are in the standard library, so build releases with a newer Go: " + strings.Join(ids, ", ") + "\n"
+	}
+	_, err := io.WriteString(out, text)
+	return err
+}
+
+// report prints every finding, and returns an error if one is not accepted, or not any more.
 func report(out io.Writer, found findings, by judgement) error {
 	var bad []error
 	for _, f := range found.sorted() {
@@ -55,7 +72,7 @@ func report(out io.Writer, found findings, by judgement) error {
 		told := fmt.Sprintf("%s in %s (%s): %s\n  %s is reached from %s", f.id, f.module, fixed, f.summary, f.called, f.from)
 		a, ok := by.accepted[f.id]
 		switch {
-		case !ok && !by.release && strings.HasPrefix(f.module, "stdlib@"):
+		case !ok && !by.isFatal(f):
 			if _, err := fmt.Fprintf(out, "%s\n  build releases with a newer Go\n", told); err != nil {
 				return err
 			}

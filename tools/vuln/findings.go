@@ -22,6 +22,7 @@ type finding struct {
 type findings struct {
 	called   map[string]finding // by id
 	imported map[string]bool    // by id; the module is linked, but its vulnerable code is not called
+	packages map[string]finding // by id; a vulnerable package is imported, whether it is called or not
 	checked  int                // vulnerabilities that are known of the required modules
 }
 
@@ -55,7 +56,7 @@ func (f frame) symbol() string {
 
 // parseFindings reads govulncheck's JSON output.
 func parseFindings(r io.Reader) (findings, error) {
-	found := findings{called: map[string]finding{}, imported: map[string]bool{}}
+	found := findings{called: map[string]finding{}, imported: map[string]bool{}, packages: map[string]finding{}}
 	summaries := map[string]string{}
 	for decoder := json.NewDecoder(r); ; {
 		var m message
@@ -71,14 +72,17 @@ func parseFindings(r io.Reader) (findings, error) {
 			continue
 		}
 		sink, source := m.Finding.Trace[0], m.Finding.Trace[len(m.Finding.Trace)-1]
+		f := finding{id: m.Finding.OSV, module: sink.Module + "@" + sink.Version, fixed: m.Finding.FixedVersion}
+		if sink.Package != "" {
+			found.packages[f.id] = f
+		}
 		if sink.Function == "" {
 			found.imported[m.Finding.OSV] = true
 			continue
 		}
-		found.called[m.Finding.OSV] = finding{
-			id: m.Finding.OSV, module: sink.Module + "@" + sink.Version, fixed: m.Finding.FixedVersion,
-			called: sink.symbol(), from: source.symbol(),
-		}
+		f.called = sink.symbol()
+		f.from = source.symbol()
+		found.called[f.id] = f
 	}
 	found.checked = len(summaries)
 	for id, f := range found.called {

@@ -14,9 +14,11 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,25 +55,44 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	found, err := govulncheck(ctx, *dir, database, flags.Args())
+	return check(ctx, out, target{*dir, database, flags.Args()}, judgement{list, *release, time.Now()})
+}
+
+// target is what govulncheck scans, and with which database.
+type target struct {
+	dir      string
+	database string
+	patterns []string
+}
+
+// check builds the call graph, which takes minutes, only if an imported package has a vulnerability that could fail the check.
+func check(ctx context.Context, out io.Writer, what target, by judgement) error {
+	found, err := govulncheck(ctx, what, "package")
 	if err != nil {
 		return err
 	}
-	return report(out, found, judgement{list, *release, time.Now()})
+	if !slices.ContainsFunc(slices.Collect(maps.Values(found.packages)), by.isFatal) {
+		return reportImports(out, found)
+	}
+	found, err = govulncheck(ctx, what, "symbol")
+	if err != nil {
+		return err
+	}
+	return report(out, found, by)
 }
 
-// govulncheck scans a module's packages and returns what it found.
-func govulncheck(ctx context.Context, dir, database string, patterns []string) (findings, error) {
-	version, err := goVersion(ctx, dir)
+// govulncheck scans a module's packages at one of govulncheck's scan levels.
+func govulncheck(ctx context.Context, what target, level string) (findings, error) {
+	version, err := goVersion(ctx, what.dir)
 	if err != nil {
 		return findings{}, err
 	}
 	var out, errOut bytes.Buffer
-	command := scan.Command(ctx, append([]string{"-C", dir, "-db", database, "-format", "json"}, patterns...)...)
+	command := scan.Command(ctx, append([]string{"-C", what.dir, "-db", what.database, "-scan", level, "-format", "json"}, what.patterns...)...)
 	command.Stdout, command.Stderr = &out, &errOut
 	command.Env = append(os.Environ(), "GOVERSION="+version)
 	if err := errors.Join(command.Start(), command.Wait()); err != nil {
-		return findings{}, fmt.Errorf("scan %s: %w\n%s", dir, err, errOut.String())
+		return findings{}, fmt.Errorf("scan %s: %w\n%s", what.dir, err, errOut.String())
 	}
 	return parseFindings(&out)
 }

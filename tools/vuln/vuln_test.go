@@ -11,14 +11,33 @@ import (
 	"time"
 )
 
-// The module under testdata calls one entry of the database beside it, and imports another.
-func TestACalledVulnerabilityFails(t *testing.T) {
-	t.Parallel()
+// fixture is a module that calls one entry of the database beside it, and imports another. Both are in the standard library.
+func fixture(t *testing.T) target {
+	t.Helper()
 	database, err := filepath.Abs("testdata/db")
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := govulncheck(t.Context(), "testdata/module", "file://"+filepath.ToSlash(database), []string{"./..."})
+	return target{"testdata/module", "file://" + filepath.ToSlash(database), []string{"./..."}}
+}
+
+func TestCallsAreTracedOnlyIfAnImportCouldFailTheCheck(t *testing.T) {
+	t.Parallel()
+	const caller = "example.com/fixture.main"
+	var out bytes.Buffer
+	err := check(t.Context(), &out, fixture(t), judgement{})
+	if err != nil || !strings.Contains(out.String(), "GO-2026-90001") || strings.Contains(out.String(), caller) {
+		t.Errorf("outside a release, the check ends with %v after:\n%s", err, &out)
+	}
+	err = check(t.Context(), &out, fixture(t), judgement{release: true})
+	if !strings.Contains(errorText(err), caller) {
+		t.Errorf("for a release, the check ends with %v", err)
+	}
+}
+
+func TestACalledVulnerabilityFails(t *testing.T) {
+	t.Parallel()
+	found, err := govulncheck(t.Context(), fixture(t), "symbol")
 	if err != nil {
 		t.Fatal(err)
 	}
