@@ -6,7 +6,7 @@
 #   short  the rest, for `make test`
 #
 # The lists follow from the code, so a new package or goroutine needs no entry here.
-# A package that calls needs.SplitTests is in the first two.
+# A package that calls racesplit.Select is in the first two.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 run=${1:?name the run: race, plain or short}
@@ -28,7 +28,7 @@ go list -test -f '{{.ImportPath}} {{join .Deps " "}}' ./... | while read -r bina
 	package=.${binary#"$module"} package=${package%.test}
 	if [[ " $* " == *" $package "* ]]; then
 		continue
-	elif grep -qF 'needs.SplitTests(' "$package"/*_test.go; then
+	elif grep -qF 'racesplit.Select(' "$package"/*_test.go; then
 		belongs='race plain'
 	elif [ "${FULL:-}" = 1 ]; then
 		belongs=race

@@ -5,14 +5,17 @@ import (
 	"os"
 	"testing"
 
-	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/racesplit"
 )
 
-// unraced matches the tests that repeat the same code for many histories. The race detector sees that code in the other tests.
-const unraced = "^TestModel"
+// unraced has the tests that repeat the same code for many histories. The race detector sees that code in the other tests.
+var unraced = []string{
+	"TestModelI1ToI16HoldInRandomHistories",
+	"TestModelI22WhatIsKnownOfAClusterFollowsIt",
+}
 
 func TestMain(m *testing.M) {
-	if err := needs.SplitTests(unraced); err != nil {
+	if err := racesplit.Select(unraced); err != nil {
 		log.Fatal(err)
 	}
 	os.Exit(m.Run())

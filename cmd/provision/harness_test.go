@@ -19,6 +19,7 @@ import (
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/racesplit"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -30,7 +31,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asProvision) != "" {
 		main()
 	}
-	if err := needs.SplitTests(unracedPattern()); err != nil {
+	if err := racesplit.Select(unracedTests()); err != nil {
 		log.Fatal(err)
 	}
 	os.Exit(m.Run())
