@@ -1,53 +1,106 @@
-// Command api fails if the module has lost or changed an exported Go name that a release had. released.txt lists
-// these names. apidiff would need the release's source and all its dependencies, which a shallow clone lacks.
+// Command api fails if the exported Go names of the module differ from the recorded ones. released.txt lists the names of
+// the last release, and added.txt those that were added since, each below its reason. apidiff would need the release's
+// source and all its dependencies, which a shallow clone lacks.
 //
-//	go run -C tools/api . -dir "$PWD" bmc inventory pxe provisioner            check
-//	go run -C tools/api . -dir "$PWD" -record bmc inventory pxe provisioner    write the list for a release
+//	go run -C tools/api . -dir "$PWD"            check
+//	go run -C tools/api . -dir "$PWD" -record    write both lists for a release
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 )
 
+const (
+	releasedFile = "released.txt"
+	addedFile    = "added.txt"
+)
+
 func main() {
 	dir := flag.String("dir", ".", "folder of the module")
-	list := flag.String("list", "released.txt", "file with the released names")
-	record := flag.Bool("record", false, "write the names of the module into the list")
+	record := flag.Bool("record", false, "after a passed check, record the added names as released")
 	flag.Parse()
-	if err := run(*dir, *list, *record, flag.Args()); err != nil {
+	if err := run(*dir, ".", *record); err != nil {
 		fmt.Fprintln(os.Stderr, "api:", err)
 		os.Exit(1)
 	}
 }
 
-// run compares the packages below some folders of a module with a list, or writes the list.
-func run(dir, list string, record bool, folders []string) error {
-	today, err := exported(os.DirFS(dir), folders)
+// run compares the importable packages of a module with the lists in a folder.
+func run(dir, lists string, record bool) error {
+	today, err := exported(os.DirFS(dir))
 	if err != nil {
 		return fmt.Errorf("read the module in %s: %w", dir, err)
 	}
-	if record {
-		return os.WriteFile(list, []byte(strings.Join(today, "\n")+"\n"), 0o600)
-	}
-	released, err := os.ReadFile(list)
+	released, err := os.ReadFile(filepath.Join(lists, releasedFile))
 	if err != nil {
 		return err
 	}
-	if gone := lost(strings.Split(strings.TrimSpace(string(released)), "\n"), today); len(gone) > 0 {
-		return fmt.Errorf("these names were released, and are gone or changed:\n  %s\n"+
-			"keep each of them working in its package's deprecated.go, and add a new interface instead of a method", strings.Join(gone, "\n  "))
+	added, err := readAdded(filepath.Join(lists, addedFile))
+	if err != nil {
+		return err
 	}
-	return nil
+	err = compare(strings.Split(strings.TrimSpace(string(released)), "\n"), added, today)
+	if err != nil || !record {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(lists, releasedFile), []byte(strings.Join(today, "\n")+"\n"), 0o600); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(lists, addedFile), nil, 0o600)
 }
 
-// lost returns the released lines that are not among today's, which are sorted.
-func lost(released, today []string) []string {
-	return slices.DeleteFunc(slices.Clone(released), func(line string) bool {
-		_, found := slices.BinarySearch(today, line)
+// readAdded reads paragraphs of names. Each paragraph begins with a comment that gives the reason.
+func readAdded(file string) ([]string, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	hasReason := false
+	for i, line := range strings.Split(string(text), "\n") {
+		line = strings.TrimSpace(line)
+		switch {
+		case line == "":
+			hasReason = false
+		case strings.HasPrefix(line, "#"):
+			hasReason = hasReason || line != "#"
+		case !hasReason:
+			return nil, fmt.Errorf("%s:%d: say in a line with # above it why a user of the library needs %s", file, i+1, line)
+		default:
+			names = append(names, line)
+		}
+	}
+	return names, nil
+}
+
+func compare(released, added, today []string) error {
+	return errors.Join(
+		refuse(subtract(released, today), "were released, and are gone or changed",
+			"keep each of them working in its package's deprecated.go; a new method belongs in an interface below internal/"),
+		refuse(subtract(today, slices.Concat(released, added)), "are new in importable packages",
+			"unexport them, move them below internal/, or copy the lines to tools/api/added.txt, below a comment that says why a user of the library needs them"),
+		refuse(subtract(added, today), "are in tools/api/added.txt, but not in the code", "remove them from that file"),
+	)
+}
+
+func refuse(names []string, problem, remedy string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	return fmt.Errorf("these names %s:\n  %s\n%s", problem, strings.Join(names, "\n  "), remedy)
+}
+
+// subtract returns the lines that are not among the others.
+func subtract(lines, others []string) []string {
+	others = slices.Sorted(slices.Values(others))
+	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool {
+		_, found := slices.BinarySearch(others, line)
 		return found
 	})
 }

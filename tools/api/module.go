@@ -34,9 +34,9 @@ type declared struct {
 	spec *ast.TypeSpec
 }
 
-// exported returns a sorted line for each exported name of the importable packages below some folders. The lines stay
+// exported returns a sorted line for each exported name of the importable packages. The lines stay
 // the same if a parameter is renamed, if a type moves and leaves an alias, or if a member moves into an embedded type.
-func exported(files fs.FS, folders []string) ([]string, error) {
+func exported(files fs.FS) ([]string, error) {
 	mod, err := fs.ReadFile(files, "go.mod")
 	if err != nil {
 		return nil, err
@@ -61,8 +61,7 @@ func exported(files fs.FS, folders []string) ([]string, error) {
 	slices.Sort(m.lines)
 	return slices.DeleteFunc(slices.Compact(m.lines), func(line string) bool {
 		folder, _, _ := strings.Cut(line, ":")
-		parts := strings.Split(folder, "/")
-		return !slices.Contains(folders, parts[0]) || slices.Contains(parts, "internal")
+		return slices.Contains(strings.Split(folder, "/"), "internal")
 	}), nil
 }
 
