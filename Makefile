@@ -115,7 +115,7 @@ unraced: deps ## Choose again, by coverage, the tests of cmd/provision that `mak
 chaos: ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make, and as many stops of a daemon
 	$(STATIC) CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos
 	$(STATIC) CHAOS_SEEDS=all MODEL_SEEDS=2000 go test -count=1 -timeout 180m -run 'TestNeverLosesQuorum|TestI17' ./provisioner/upgrade
-	$(STATIC) PREFLIGHT=all go test -count=1 -timeout 60m ./provisioner/internal/preflight
+	$(STATIC) PREFLIGHT=all go test -count=1 -timeout 60m ./internal/safety/preflight
 	$(STATIC) MODEL_SEEDS=2000 go test -count=1 -timeout 60m -run TestModel ./provisioner
 	$(STATIC) WORLD_SEEDS='$(or $(WORLDS),1-100)' go test -count=1 -timeout 120m -parallel 4 -v -run TestWorlds ./e2e/chaos
 

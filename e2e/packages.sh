@@ -19,7 +19,7 @@ WITHOUT_DETECTOR=(
 	# The raced fleet tests of cmd/provision run these emulators.
 	./bmc/redfishtest ./e2e/firmware ./e2e/fleet ./e2e/internal/contract ./e2e/kubeapi ./e2e/talosnode
 	# They also run the one loop over nodes that each of these has. Their own tests mostly generate configs.
-	./cmd/provision/internal/adopt ./cmd/provision/internal/migrate ./provisioner/machineconfig
+	./internal/setup/adopt ./internal/setup/migrate ./provisioner/machineconfig
 )
 
 module=$(go list -m)

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/legacy"
+	"github.com/talos-provision/provision/internal/config/legacy"
 )
 
 // The fields with a node's patches.

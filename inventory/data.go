@@ -10,7 +10,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input/secret"
 )
 
 // The fields with a node's values for templates.

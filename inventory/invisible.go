@@ -4,7 +4,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/yamlhint"
+	"github.com/talos-provision/provision/internal/input/yamlhint"
 )
 
 // readFile gives the root of a file to read. If an invisible character causes errors, it reports that character

@@ -14,7 +14,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input/secret"
 )
 
 // SchematicReader returns the content of a schematic file. The name is absolute, or begins in the inventory's folder.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/talos-provision/provision/internal/yamlhint"
+	"github.com/talos-provision/provision/internal/input/yamlhint"
 )
 
 // Nearest returns the most likely candidate for a mistyped word, or "".

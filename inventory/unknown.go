@@ -6,7 +6,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/yamlhint"
+	"github.com/talos-provision/provision/internal/input/yamlhint"
 )
 
 // unknownKey reports an unknown key without its value, because it may be a password.

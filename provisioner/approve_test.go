@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/internal/safety/preflight"
 )
 
 func TestARunDestroysOnlyWhatWasApproved(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/power"
 	"github.com/talos-provision/provision/provisioner/machines"
 )
 

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/internal/approval"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/record"
-	"github.com/talos-provision/provision/provisioner/internal/restore"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/cluster/restore"
+	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/safety/observation"
 )
 
 // PlanEtcd is the bootstrap of an empty etcd. The run still has to prove that no control plane has one.

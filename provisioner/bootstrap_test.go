@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/talos-provision/provision/provisioner/internal/restore"
+	"github.com/talos-provision/provision/internal/cluster/restore"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

@@ -8,10 +8,10 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/commandline"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/httpboot"

@@ -1,9 +1,9 @@
 package provisioner
 
 import (
+	"github.com/talos-provision/provision/internal/cluster/clusters"
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/clusters"
-	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )

@@ -1,8 +1,8 @@
 package provisioner
 
 import (
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
 )
 
 // Collision is a value that several nodes have, in their files or from their BMCs.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/internal/safety/preflight"
 )
 
 // Cause is the class of a failure, for programs that read it. The values never change.

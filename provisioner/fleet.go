@@ -1,9 +1,9 @@
 package provisioner
 
 import (
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
 )
 
 // Fleet knows all nodes of the inventory, of every cluster. It combines the files with what BMCs

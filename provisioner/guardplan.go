@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/internal/approval"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/preflight"
-	"github.com/talos-provision/provision/provisioner/internal/reinstall"
+	"github.com/talos-provision/provision/internal/jobs/reinstall"
+	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/machines"
 )
 

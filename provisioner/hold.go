@@ -3,8 +3,8 @@ package provisioner
 import (
 	"context"
 
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machines"
 )

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/guard"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )

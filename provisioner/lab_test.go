@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/internal/outlet"
+	"github.com/talos-provision/provision/internal/jobs/reinstall"
+	"github.com/talos-provision/provision/internal/safety/outlet"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/internal/reinstall"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 

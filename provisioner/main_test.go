@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/racesplit"
+	"github.com/talos-provision/provision/internal/testutil/racesplit"
 )
 
 // unraced has the tests that repeat the same code for many histories. The race detector sees that code in the other tests.

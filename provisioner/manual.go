@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )

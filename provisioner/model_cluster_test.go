@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/jobs/reinstall"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner"
-	"github.com/talos-provision/provision/provisioner/internal/reinstall"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"

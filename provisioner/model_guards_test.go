@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/clients"
+	"github.com/talos-provision/provision/internal/jobs/reinstall"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/internal/clients"
-	"github.com/talos-provision/provision/provisioner/internal/reinstall"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/safety/power"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/power"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"

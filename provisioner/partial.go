@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/secret"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
 )
 
 // hardwareReader is a BMC that can list the parts of its machine.

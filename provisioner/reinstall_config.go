@@ -7,9 +7,9 @@ import (
 	"path"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/config/drift"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/drift"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )

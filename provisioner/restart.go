@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/internal/safety/observation"
 )
 
 // A node with bmc.neverOff is restarted in place of a power cycle. It goes from stepPoweringOff, in which

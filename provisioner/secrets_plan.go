@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/talos-provision/provision/provisioner/internal/drift"
-	health "github.com/talos-provision/provision/provisioner/internal/verdict"
+	health "github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

@@ -11,11 +11,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/schematic"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/preflight"
 	"github.com/talos-provision/provision/pxe/assets"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 )

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/internal/jobs/bootstrap"
+	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/approval"
-	"github.com/talos-provision/provision/provisioner/internal/bootstrap"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
 	kube "github.com/talos-provision/provision/provisioner/kubernetes"
 )
 

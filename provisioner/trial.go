@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/internal/safety/observation"
 )
 
 func TestEachControlPlaneHasATrialOfItsOwn(t *testing.T) {

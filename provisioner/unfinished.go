@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/vip"
+	"github.com/talos-provision/provision/internal/jobs/vip"
+	"github.com/talos-provision/provision/internal/safety/observation"
 )
 
 // vipTimeout limits the wait for a handover, which takes about a second.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

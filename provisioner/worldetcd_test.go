@@ -12,13 +12,13 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/talos-provision/provision/internal/cluster/clients"
+	"github.com/talos-provision/provision/internal/jobs/bootstrap"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/internal/bootstrap"
-	"github.com/talos-provision/provision/provisioner/internal/clients"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/power"
 	kube "github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"

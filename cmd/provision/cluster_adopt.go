@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/adopt"
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/secret"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/setup/adopt"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/health"

@@ -11,9 +11,9 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/adopt"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/internal/setup/adopt"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
-	"github.com/talos-provision/provision/internal/agekeys"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/backup/agekeys"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/web"

@@ -4,8 +4,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/layout"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/setup/layout"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 const (

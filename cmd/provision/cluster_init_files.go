@@ -1,7 +1,7 @@
 package main
 
 import (
-	"github.com/talos-provision/provision/cmd/provision/internal/layout"
+	"github.com/talos-provision/provision/internal/setup/layout"
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/layout"
+	"github.com/talos-provision/provision/internal/setup/layout"
 )
 
 // clusterAnswers has the answers to the questions of `cluster init`.

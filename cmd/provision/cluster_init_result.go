@@ -7,7 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/layout"
+	"github.com/talos-provision/provision/internal/setup/layout"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/gitignore"
+	"github.com/talos-provision/provision/internal/setup/gitignore"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/internal/agekeys"
+	"github.com/talos-provision/provision/internal/backup/agekeys"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/web"
 )

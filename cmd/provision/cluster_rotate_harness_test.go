@@ -23,7 +23,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/rotation"
+	"github.com/talos-provision/provision/internal/config/rotation"
 )
 
 const rotatedBundle = "generated/secrets.yaml"

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/bundlefile"
-	"github.com/talos-provision/provision/internal/rotation"
+	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/setup/bundlefile"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/machineconfig"

@@ -20,9 +20,9 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/rotation"
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input/secret"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"

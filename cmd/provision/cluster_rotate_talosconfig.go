@@ -11,10 +11,10 @@ import (
 
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/bundlefile"
+	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/rotation"
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/setup/bundlefile"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"

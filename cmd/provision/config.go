@@ -9,8 +9,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/gitignore"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/setup/gitignore"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/machineconfig"

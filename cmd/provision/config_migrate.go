@@ -10,8 +10,8 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/migrate"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/setup/migrate"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 func configMigrateCommand(a *app) *cobra.Command {

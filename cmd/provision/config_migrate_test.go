@@ -8,8 +8,8 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/migrate"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/internal/setup/migrate"
 )
 
 // followRefusal returns the command with which config migrate refuses.

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/outofband"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/internal/platform"
+	"github.com/talos-provision/provision/internal/util/platform"
 )
 
 // demos are the demos that fleetsim has. The first one is the default.

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
-	"github.com/talos-provision/provision/internal/platform"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/util/platform"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/doctor"
 	"github.com/talos-provision/provision/provisioner/host"

@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/outlet"
+	"github.com/talos-provision/provision/internal/safety/outlet"
 	"github.com/talos-provision/provision/provisioner/doctor"
 )
 

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/owner"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/util/owner"
 )
 
 // localFolder has the state file, the leases and the socket. With etcd, it has only the last two.

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/talos-provision/provision/internal/platform"
+	"github.com/talos-provision/provision/internal/util/platform"
 )
 
 // guard is a small process that restores the terminal if this process ends without doing so, because of a panic

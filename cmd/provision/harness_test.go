@@ -19,7 +19,7 @@ import (
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/racesplit"
+	"github.com/talos-provision/provision/internal/testutil/racesplit"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/internal/sudo"
+	"github.com/talos-provision/provision/internal/util/sudo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // foldNames returns a short hostlist for the names, which --node accepts.

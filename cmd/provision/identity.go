@@ -13,9 +13,9 @@ import (
 	"filippo.io/age/plugin"
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/sops"
-	"github.com/talos-provision/provision/internal/agekeys"
+	"github.com/talos-provision/provision/internal/backup/agekeys"
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/setup/sops"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

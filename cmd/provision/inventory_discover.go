@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/host"

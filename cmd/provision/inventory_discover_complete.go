@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/cmd/provision/internal/layout"
+	"github.com/talos-provision/provision/internal/setup/layout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/discovery"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/checkout"
+	"github.com/talos-provision/provision/internal/setup/checkout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/machineconfig"

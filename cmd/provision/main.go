@@ -18,9 +18,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/cmd/provision/internal/sops"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/cmd/provision/shown"
+	"github.com/talos-provision/provision/internal/setup/sops"
 )
 
 // version is set by the linker (see Makefile). Without the Makefile, it is "dev".

@@ -17,7 +17,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/userdocs"
+	"github.com/talos-provision/provision/internal/testutil/userdocs"
 )
 
 // foreignKeys are top-level keys of YAML for other programs. Such a snippet must only be valid YAML.

@@ -13,7 +13,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/pdu"
-	"github.com/talos-provision/provision/internal/userdocs"
+	"github.com/talos-provision/provision/internal/testutil/userdocs"
 )
 
 const community = "c0mmunity-of-the-test"

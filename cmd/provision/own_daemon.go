@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/owner"
-	"github.com/talos-provision/provision/internal/platform"
+	"github.com/talos-provision/provision/internal/util/owner"
+	"github.com/talos-provision/provision/internal/util/platform"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/host"

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"os"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/checkout"
-	"github.com/talos-provision/provision/cmd/provision/internal/reach"
+	"github.com/talos-provision/provision/internal/safety/reach"
+	"github.com/talos-provision/provision/internal/setup/checkout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 )

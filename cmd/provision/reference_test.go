@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/talos-provision/provision/internal/userdocs"
+	"github.com/talos-provision/provision/internal/testutil/userdocs"
 )
 
 // referenceDir has a page for each topic of the help. To write the pages, run:

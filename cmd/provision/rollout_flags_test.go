@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )

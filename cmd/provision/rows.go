@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
-	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"

@@ -8,7 +8,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/reach"
+	"github.com/talos-provision/provision/internal/safety/reach"
 	"github.com/talos-provision/provision/inventory"
 )
 

@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/checkout"
-	"github.com/talos-provision/provision/cmd/provision/internal/generated"
-	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/safety/reach"
+	"github.com/talos-provision/provision/internal/setup/checkout"
+	"github.com/talos-provision/provision/internal/setup/generated"
 )
 
 // autoKeys are the settings that --auto switches on.

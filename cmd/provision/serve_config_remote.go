@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/checkout"
+	"github.com/talos-provision/provision/internal/setup/checkout"
 	"github.com/talos-provision/provision/inventory/source"
 )
 

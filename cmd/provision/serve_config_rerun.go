@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/checkout"
-	"github.com/talos-provision/provision/cmd/provision/internal/generated"
-	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/safety/reach"
+	"github.com/talos-provision/provision/internal/setup/checkout"
+	"github.com/talos-provision/provision/internal/setup/generated"
 )
 
 // readEarlier returns the file of an earlier run whose choices are kept, or nil.

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/checkout"
-	"github.com/talos-provision/provision/cmd/provision/internal/reach"
-	"github.com/talos-provision/provision/cmd/provision/internal/sops"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/safety/reach"
+	"github.com/talos-provision/provision/internal/setup/checkout"
+	"github.com/talos-provision/provision/internal/setup/sops"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 )

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/internal/safety/reach"
 	"github.com/talos-provision/provision/inventory"
 )
 

@@ -11,12 +11,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/checkout"
-	"github.com/talos-provision/provision/cmd/provision/internal/generated"
-	"github.com/talos-provision/provision/cmd/provision/internal/reach"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/safety/reach"
+	"github.com/talos-provision/provision/internal/setup/checkout"
+	"github.com/talos-provision/provision/internal/setup/generated"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/web"
 )

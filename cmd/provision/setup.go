@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/pflag"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/gitignore"
-	"github.com/talos-provision/provision/cmd/provision/internal/layout"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/setup/gitignore"
+	"github.com/talos-provision/provision/internal/setup/layout"
 	"github.com/talos-provision/provision/inventory/schematic"
 )
 

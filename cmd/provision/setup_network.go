@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/layout"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/setup/layout"
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
 

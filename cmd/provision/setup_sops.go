@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/layout"
-	"github.com/talos-provision/provision/cmd/provision/internal/sops"
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/setup/layout"
+	"github.com/talos-provision/provision/internal/setup/sops"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )

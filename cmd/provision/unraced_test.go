@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/racesplit"
+	"github.com/talos-provision/provision/internal/testutil/racesplit"
 )
 
 // unraced lists the tests that reach no go statement or lock beyond those that the others reach.

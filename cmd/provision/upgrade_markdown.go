@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"

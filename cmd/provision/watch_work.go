@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
-	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )

@@ -17,7 +17,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/internal/patches"
+	"github.com/talos-provision/provision/internal/config/patches"
 )
 
 const oidcPatch = "configs/prod/controlplane/oidc.yaml"

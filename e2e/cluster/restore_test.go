@@ -12,7 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/internal/s3server"
+	"github.com/talos-provision/provision/internal/testutil/s3server"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/firmware"
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/internal/stopwatch"
+	"github.com/talos-provision/provision/internal/testutil/stopwatch"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )

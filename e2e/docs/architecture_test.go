@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/userdocs"
+	"github.com/talos-provision/provision/internal/testutil/userdocs"
 )
 
 // arrows maps each package of the architecture's diagram to those that it points to.

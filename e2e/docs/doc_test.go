@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/userdocs"
+	"github.com/talos-provision/provision/internal/testutil/userdocs"
 )
 
 // root is the path from this package to the repository.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/userdocs"
+	"github.com/talos-provision/provision/internal/testutil/userdocs"
 )
 
 // productFiles returns the text of the binary's Go files and HTML templates by path.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/userdocs"
+	"github.com/talos-provision/provision/internal/testutil/userdocs"
 )
 
 // Names of tests and codes of invariants mean nothing to users. They belong in CONTRIBUTING.md and the architecture.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/userdocs"
+	"github.com/talos-provision/provision/internal/testutil/userdocs"
 )
 
 // proofs has the tests behind each claim of docs/security.md, by the bold words that begin the claim.

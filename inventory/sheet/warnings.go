@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/yamlhint"
+	"github.com/talos-provision/provision/internal/input/yamlhint"
 )
 
 // Warning is about a doubtful value that was dropped or kept.

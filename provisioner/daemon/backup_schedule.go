@@ -11,11 +11,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/talos-provision/provision/internal/backup"
+	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/internal/backup"
-	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"

@@ -3,9 +3,9 @@ package daemon
 import (
 	"maps"
 
+	"github.com/talos-provision/provision/internal/cluster/clusters"
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/internal/clusters"
-	"github.com/talos-provision/provision/provisioner/internal/record"
 )
 
 // registry returns the cluster records for a generation. Without an inventory, the stored names count.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"

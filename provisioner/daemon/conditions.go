@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/condition"
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/internal/condition"
-	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/internal/controllers"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/fault"
+	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )

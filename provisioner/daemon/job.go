@@ -7,8 +7,8 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"

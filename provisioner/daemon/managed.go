@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/provisioner"
-	"github.com/talos-provision/provision/provisioner/internal/controllers"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 

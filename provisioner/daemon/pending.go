@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/internal/pending"
+	"github.com/talos-provision/provision/internal/cluster/pending"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )

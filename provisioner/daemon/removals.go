@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"

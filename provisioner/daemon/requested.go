@@ -5,8 +5,8 @@ import (
 	"errors"
 	"maps"
 
-	"github.com/talos-provision/provision/provisioner/internal/approval"
-	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/internal/approval"
-	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"

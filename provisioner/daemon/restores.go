@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/restore"
+	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/internal/fault"
-	"github.com/talos-provision/provision/provisioner/internal/restore"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"

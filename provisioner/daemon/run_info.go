@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/provisioner"
-	"github.com/talos-provision/provision/provisioner/internal/fault"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/provisioner/internal/fault"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/input/inputtest"
+	"github.com/talos-provision/provision/internal/testutil/inputtest"
 )
 
 func TestAFileInAnyEncodingCanBeEdited(t *testing.T) {

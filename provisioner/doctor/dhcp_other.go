@@ -5,7 +5,7 @@ package doctor
 import (
 	"net"
 
-	"github.com/talos-provision/provision/internal/platform"
+	"github.com/talos-provision/provision/internal/util/platform"
 )
 
 func clientSocket(string) (net.PacketConn, error) { return nil, platform.ErrNeedsLinux }

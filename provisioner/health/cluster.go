@@ -13,11 +13,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/cluster/pending"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/host"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/pending"
-	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"

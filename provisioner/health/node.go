@@ -3,8 +3,8 @@ package health
 import (
 	"fmt"
 
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

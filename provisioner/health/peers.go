@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/cluster/unmanaged"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/unmanaged"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

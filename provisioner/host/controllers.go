@@ -3,9 +3,9 @@ package host
 import (
 	"context"
 
+	"github.com/talos-provision/provision/internal/cluster/controllers"
+	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/internal/controllers"
-	"github.com/talos-provision/provision/provisioner/internal/live"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/outlet"
+	"github.com/talos-provision/provision/internal/safety/outlet"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/talos-provision/provision/provisioner/internal/fault"
+	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 

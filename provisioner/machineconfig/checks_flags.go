@@ -7,9 +7,9 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/input/secret"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/versions"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

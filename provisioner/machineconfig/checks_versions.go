@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/versions"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

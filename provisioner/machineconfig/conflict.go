@@ -10,8 +10,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/patches"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/config/patches"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 )
 

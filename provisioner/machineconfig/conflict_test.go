@@ -11,7 +11,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/patches"
+	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/inventory"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/canonical"
+	effective "github.com/talos-provision/provision/internal/config/canonical"
 
-	"github.com/talos-provision/provision/internal/rotation"
+	"github.com/talos-provision/provision/internal/config/rotation"
 )
 
 // Key is a key that differs between two configs. It has no value, because any value may be secret (I9).

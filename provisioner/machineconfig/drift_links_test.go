@@ -6,7 +6,7 @@ import (
 
 	networkpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/network"
 
-	"github.com/talos-provision/provision/internal/canonical"
+	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

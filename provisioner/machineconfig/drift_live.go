@@ -5,7 +5,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
-	effective "github.com/talos-provision/provision/internal/canonical"
+	effective "github.com/talos-provision/provision/internal/config/canonical"
 )
 
 // livePart returns the wanted config with the running values wherever a change needs a reboot. before and after are

@@ -5,7 +5,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/canonical"
+	effective "github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/input"
 )
 

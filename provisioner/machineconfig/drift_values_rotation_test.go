@@ -11,7 +11,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 
-	"github.com/talos-provision/provision/internal/rotation"
+	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"unicode"
 
-	effective "github.com/talos-provision/provision/internal/canonical"
+	effective "github.com/talos-provision/provision/internal/config/canonical"
 
-	"github.com/talos-provision/provision/internal/rotation"
+	"github.com/talos-provision/provision/internal/config/rotation"
 )
 
 // rule is a row of the table of effects.

@@ -11,9 +11,9 @@ import (
 
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
-	"github.com/talos-provision/provision/internal/rotation"
-	"github.com/talos-provision/provision/internal/secret"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 )

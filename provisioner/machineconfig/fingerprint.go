@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/rotation"
+	"github.com/talos-provision/provision/internal/config/rotation"
 )
 
 // fingerprintKey makes fingerprints of values that may be stored (I9).

@@ -6,8 +6,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/memo"
-	"github.com/talos-provision/provision/internal/yamlhint"
+	"github.com/talos-provision/provision/internal/input/yamlhint"
+	"github.com/talos-provision/provision/internal/util/memo"
 )
 
 // invisibles spares searching a shared file once more for each node.

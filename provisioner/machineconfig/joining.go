@@ -3,7 +3,7 @@ package machineconfig
 import (
 	"slices"
 
-	"github.com/talos-provision/provision/internal/rotation"
+	"github.com/talos-provision/provision/internal/config/rotation"
 )
 
 // apiCAs are the CAs that every node has, and that `talosctl rotate-ca` replaces.

@@ -6,8 +6,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 
-	"github.com/talos-provision/provision/internal/legacy"
-	"github.com/talos-provision/provision/internal/patches"
+	"github.com/talos-provision/provision/internal/config/legacy"
+	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/inventory"
 )
 

@@ -10,7 +10,7 @@ import (
 	networkpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/network"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/canonical"
+	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/canonical"
+	effective "github.com/talos-provision/provision/internal/config/canonical"
 )
 
 // links is what a config says about cards, VLANs, bonds and bridges.

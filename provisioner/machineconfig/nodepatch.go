@@ -19,7 +19,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/canonical"
+	effective "github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/inventory"
 )
 

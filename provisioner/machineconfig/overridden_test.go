@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/patches"
+	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )

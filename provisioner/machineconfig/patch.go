@@ -15,8 +15,8 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/memo"
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/util/memo"
 	"github.com/talos-provision/provision/inventory"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/patches"
+	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -146,7 +146,7 @@ func TestEveryRecipeIsTestedAndInTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	folder := os.DirFS("../../internal/patches/recipes")
+	folder := os.DirFS("../../internal/config/patches/recipes")
 	if err := fs.WalkDir(folder, ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err

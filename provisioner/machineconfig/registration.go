@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	effective "github.com/talos-provision/provision/internal/canonical"
+	effective "github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // Mark is a label of a Node, or a taint if it has an Effect. Its key and value may be confidential.

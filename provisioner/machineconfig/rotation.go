@@ -7,7 +7,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/rotation"
+	"github.com/talos-provision/provision/internal/config/rotation"
 )
 
 const kubernetesCAKind = "KubeAPIServerCAConfig"

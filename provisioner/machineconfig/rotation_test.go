@@ -12,7 +12,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
-	"github.com/talos-provision/provision/internal/rotation"
+	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

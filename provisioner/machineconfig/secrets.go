@@ -12,9 +12,9 @@ import (
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/rotation"
-	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/input/secret"
 	"github.com/talos-provision/provision/inventory"
 )
 

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 )

@@ -15,12 +15,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/outlet"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/outlet"
+	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/host"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/power"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/power"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/power"
 )
 
 // openOutlet reads the power state of a node with a power driver.

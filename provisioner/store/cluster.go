@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/internal/cluster/record"
 )
 
 // ID identifies the state. A backup keeps it. It is empty without a state, and for an older schema that is only read.

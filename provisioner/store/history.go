@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 )
 
 // Past is a run or an upgrade in the history of its cluster.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/internal/cluster/record"
 )
 
 // PendingKeys returns the pending config keys of each installation.

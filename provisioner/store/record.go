@@ -3,8 +3,8 @@ package store
 import (
 	"time"
 
+	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/internal/approval"
 )
 
 // Node is the last known state of a node. It contains no secret (I9).

@@ -16,7 +16,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/talos-provision/provision/internal/stopwatch"
+	"github.com/talos-provision/provision/internal/testutil/stopwatch"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/store/storetest"
 )

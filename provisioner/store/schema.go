@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/internal/cluster/record"
 )
 
 // SchemaVersion is the version of the schema in every state. An older state is migrated when it is

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/approval"
-	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/safety/approval"
 )
 
 // conversion turns the facts that schemas 3 and 4 kept in marks into typed records. Its result only depends on what it reads,

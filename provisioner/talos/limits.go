@@ -9,7 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
-	"github.com/talos-provision/provision/internal/memo"
+	"github.com/talos-provision/provision/internal/util/memo"
 )
 
 // Certificate is the end of a certificate on which a cluster depends.

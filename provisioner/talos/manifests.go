@@ -11,7 +11,7 @@ import (
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 
-	"github.com/talos-provision/provision/provisioner/internal/manifest"
+	"github.com/talos-provision/provision/internal/config/manifest"
 )
 
 // MissingManifestsError says that a control plane lacks manifests that its machine config names. Talos

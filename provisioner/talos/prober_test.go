@@ -17,7 +17,7 @@ import (
 	"github.com/siderolabs/crypto/x509"
 
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/internal/stopwatch"
+	"github.com/talos-provision/provision/internal/testutil/stopwatch"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 )

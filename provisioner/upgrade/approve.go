@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	kinds "github.com/talos-provision/provision/internal/rollout"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/inventory/maintenance"
-	"github.com/talos-provision/provision/provisioner/internal/approval"
 )
 
 // Policy is what an inventory allows a rollout.

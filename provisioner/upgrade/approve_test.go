@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/inventory/maintenance"
-	"github.com/talos-provision/provision/provisioner/internal/approval"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 

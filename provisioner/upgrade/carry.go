@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	kinds "github.com/talos-provision/provision/internal/rollout"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 

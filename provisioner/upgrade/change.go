@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	kinds "github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/provisioner/internal/approval"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 )
 
 // nodeCheck finds reasons not to change a node. It also fills in the plan of the node, so a check can use what earlier

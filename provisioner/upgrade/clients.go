@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/guard"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )

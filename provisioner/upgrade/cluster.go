@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/inventory/schematic"
-	"github.com/talos-provision/provision/provisioner/internal/record"
-	"github.com/talos-provision/provision/provisioner/internal/versions"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

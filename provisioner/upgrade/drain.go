@@ -3,7 +3,7 @@ package upgrade
 import (
 	"context"
 
-	"github.com/talos-provision/provision/provisioner/internal/guard"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 

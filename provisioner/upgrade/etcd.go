@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 )
 
 type (

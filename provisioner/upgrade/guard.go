@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 

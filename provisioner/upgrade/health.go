@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	kinds "github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/rotation"
+	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory/maintenance"
-	"github.com/talos-provision/provision/provisioner/internal/record"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"

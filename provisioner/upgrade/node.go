@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	kinds "github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	kinds "github.com/talos-provision/provision/internal/rollout"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/rotation"
-	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/config/rotation"
 )
 
 // Code names a reason not to upgrade. Codes are stable, so that programs can read them.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/approval"
-	"github.com/talos-provision/provision/provisioner/internal/schedule"
+	"github.com/talos-provision/provision/internal/jobs/schedule"
+	"github.com/talos-provision/provision/internal/safety/approval"
 )
 
 // Remaining returns the nodes that a plan changes, and its estimate.

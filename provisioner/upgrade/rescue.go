@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

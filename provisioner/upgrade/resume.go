@@ -3,7 +3,7 @@ package upgrade
 import (
 	"slices"
 
-	kinds "github.com/talos-provision/provision/internal/rollout"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 )
 
 // adoptOptions applies the options of this process to the tasks that an earlier one has planned and begun. It returns an

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/schedule"
+	"github.com/talos-provision/provision/internal/jobs/schedule"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 

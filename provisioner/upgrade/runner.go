@@ -16,8 +16,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	kinds "github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/provisioner/internal/approval"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/safety/approval"
 )
 
 // Runner changes one cluster.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/internal/approval"
+	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 

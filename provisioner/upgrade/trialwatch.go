@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/guard"
-	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )

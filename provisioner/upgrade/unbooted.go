@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	kinds "github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/guard"
+	"github.com/talos-provision/provision/internal/safety/guard"
 )
 
 // Custom contains the checks and hooks that the user has added.

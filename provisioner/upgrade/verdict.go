@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/internal/verdict"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

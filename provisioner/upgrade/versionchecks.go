@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/internal/versions"
+	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

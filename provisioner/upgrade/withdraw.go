@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 )
 
 // This file ends a run without completing it. Nothing here installs or reboots.

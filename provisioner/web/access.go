@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/sudo"
+	"github.com/talos-provision/provision/internal/util/sudo"
 )
 
 // sudoHeader has the user behind sudo. It only counts on the socket, where the kernel says who sends it.

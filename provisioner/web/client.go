@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/talos-provision/provision/internal/sudo"
+	"github.com/talos-provision/provision/internal/util/sudo"
 )
 
 // Client uses the API of a daemon. It is safe for concurrent use. Its errors are *Error values:

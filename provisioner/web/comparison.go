@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/pending"
 	"github.com/talos-provision/provision/inventory/schematic"
-	"github.com/talos-provision/provision/provisioner/internal/pending"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // ConditionStatus sums up a Condition.

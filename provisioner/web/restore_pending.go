@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/internal/cluster/record"
 )
 
 // PendingRestores is what etcd restores have left to do.

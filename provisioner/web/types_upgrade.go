@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 )
 
 // FromInventory as the version of Kubernetes in a request means the version in the inventory.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
-	"github.com/talos-provision/provision/internal/stopwatch"
+	"github.com/talos-provision/provision/internal/testutil/stopwatch"
 )
 
 // consecutive returns n addresses from the first one on.

@@ -5,7 +5,7 @@ package dhcp
 import (
 	"os"
 
-	"github.com/talos-provision/provision/internal/platform"
+	"github.com/talos-provision/provision/internal/util/platform"
 )
 
 // The server needs the packet sockets of Linux, and its binding of a socket to a device.

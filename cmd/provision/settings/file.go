@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/talos-provision/provision/internal/outlet"
+	"github.com/talos-provision/provision/internal/safety/outlet"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/lifecycle"

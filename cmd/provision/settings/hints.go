@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/yamlhint"
+	"github.com/talos-provision/provision/internal/input/yamlhint"
 )
 
 // keyPaths returns all keys below a part of the configuration, such as dhcp.subnets[].cidr.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/owner"
+	"github.com/talos-provision/provision/internal/util/owner"
 	"github.com/talos-provision/provision/pxe/assets"
 )
 

@@ -15,7 +15,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/yamlhint"
+	"github.com/talos-provision/provision/internal/input/yamlhint"
 	"github.com/talos-provision/provision/inventory/maintenance"
 )
 

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/talos-provision/provision/cmd/provision/internal/reach"
+	"github.com/talos-provision/provision/internal/safety/reach"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 

@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/platform"
+	"github.com/talos-provision/provision/internal/util/platform"
 	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/pxe"

@@ -46,7 +46,7 @@ var limits = []struct {
 	{"provisioner/web/stream.go", "maxStreams", number},
 	{"provisioner/web/limit.go", "loginPause", duration},
 	{"inventory/finding_limit.go", "maxPerFile", number},
-	{"internal/secret/command.go", "maxOutput", size},
+	{"internal/input/secret/command.go", "maxOutput", size},
 	{"bmc/transport.go", "maxBody", size},
 	{"bmc/system.go", "maxMembers", number},
 	{"provisioner/web/client.go", "maxAnswer", size},

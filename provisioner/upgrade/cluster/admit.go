@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/provisioner/internal/live"
+	"github.com/talos-provision/provision/internal/cluster/live"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"github.com/talos-provision/provision/internal/agekeys"
-	"github.com/talos-provision/provision/internal/wording"
-	"github.com/talos-provision/provision/provisioner/internal/backup"
-	"github.com/talos-provision/provision/provisioner/internal/recovery"
+	"github.com/talos-provision/provision/internal/backup"
+	"github.com/talos-provision/provision/internal/backup/agekeys"
+	"github.com/talos-provision/provision/internal/jobs/recovery"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

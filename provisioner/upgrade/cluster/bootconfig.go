@@ -4,8 +4,8 @@ import (
 	"context"
 	"path/filepath"
 
+	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/drift"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 

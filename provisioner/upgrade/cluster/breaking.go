@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/internal/approval"
-	"github.com/talos-provision/provision/provisioner/internal/drift"
+	"github.com/talos-provision/provision/internal/config/drift"
+	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"

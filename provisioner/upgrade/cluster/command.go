@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

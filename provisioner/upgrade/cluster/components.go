@@ -8,10 +8,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/cluster/clients"
+	"github.com/talos-provision/provision/internal/cluster/pending"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/maintenance"
-	"github.com/talos-provision/provision/provisioner/internal/clients"
-	"github.com/talos-provision/provision/provisioner/internal/pending"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/talos-provision/provision/internal/config/drift"
+	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/drift"
-	"github.com/talos-provision/provision/provisioner/internal/versions"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
+	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/drift"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )

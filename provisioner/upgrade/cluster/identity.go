@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )

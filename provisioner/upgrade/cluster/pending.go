@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/talos-provision/provision/provisioner/internal/drift"
-	"github.com/talos-provision/provision/provisioner/internal/pending"
+	"github.com/talos-provision/provision/internal/cluster/pending"
+	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/internal/drift"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"

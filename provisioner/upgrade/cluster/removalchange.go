@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/record"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"

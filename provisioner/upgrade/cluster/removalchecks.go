@@ -1,9 +1,9 @@
 package cluster
 
 import (
-	"github.com/talos-provision/provision/provisioner/internal/fault"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/internal/drift"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/preflight"
+	"github.com/talos-provision/provision/internal/config/drift"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/cluster/unmanaged"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/internal/unmanaged"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/vip"
+	"github.com/talos-provision/provision/internal/jobs/vip"
+	"github.com/talos-provision/provision/internal/safety/observation"
 )
 
 // lookAtVIPs asks a member of etcd for its VIPs. The lease of a dead one has ended by itself.

@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 
-	"github.com/talos-provision/provision/provisioner/internal/recovery"
+	"github.com/talos-provision/provision/internal/jobs/recovery"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

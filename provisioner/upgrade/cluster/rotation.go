@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner/internal/rotate"
+	"github.com/talos-provision/provision/internal/jobs/rotate"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"io/fs"
 
-	"github.com/talos-provision/provision/internal/rollout"
-	"github.com/talos-provision/provision/provisioner/internal/backup"
-	"github.com/talos-provision/provision/provisioner/internal/live"
-	"github.com/talos-provision/provision/provisioner/internal/observation"
+	"github.com/talos-provision/provision/internal/backup"
+	"github.com/talos-provision/provision/internal/cluster/live"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/internal/clients"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )

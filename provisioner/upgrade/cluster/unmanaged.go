@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/observation"
-	"github.com/talos-provision/provision/provisioner/internal/unmanaged"
-	"github.com/talos-provision/provision/provisioner/internal/verdict"
+	"github.com/talos-provision/provision/internal/cluster/unmanaged"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/web"
 )

@@ -3,8 +3,8 @@ package cluster
 import (
 	"context"
 
-	"github.com/talos-provision/provision/provisioner/internal/clients"
-	"github.com/talos-provision/provision/provisioner/internal/vip"
+	"github.com/talos-provision/provision/internal/cluster/clients"
+	"github.com/talos-provision/provision/internal/jobs/vip"
 	"github.com/talos-provision/provision/provisioner/upgrade/components"
 )
 

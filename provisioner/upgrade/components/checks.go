@@ -3,7 +3,7 @@ package components
 import (
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/internal/versions"
+	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )

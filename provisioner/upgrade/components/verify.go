@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/internal/versions"
+	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )

@@ -11,8 +11,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/talos-provision/provision/internal/config/manifest"
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/provisioner/internal/manifest"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/stopwatch"
+	"github.com/talos-provision/provision/internal/testutil/stopwatch"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // commands writes the command lines that the pages propose. Its value is the flags that lead to this daemon.

@@ -17,7 +17,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )

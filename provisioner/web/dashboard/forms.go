@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/internal/probe"
+	"github.com/talos-provision/provision/internal/cluster/probe"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )

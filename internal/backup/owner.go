@@ -1,0 +1,101 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/talos-provision/provision/internal/backup/etcdsnapshot"
+	"github.com/talos-provision/provision/internal/cluster/live"
+)
+
+// Owner is the cluster of a Repository, as far as the state knows it.
+type Owner struct {
+	ID string
+	// FormerNames may each have a folder with its snapshots.
+	FormerNames []string
+	// Others are the IDs of the state's other clusters.
+	Others []string
+}
+
+// OwnerOf returns the function that New needs for a cluster. It reads the state and the cluster's secrets.
+func OwnerOf(c *live.Cluster) func() (Owner, error) {
+	return func() (Owner, error) {
+		own, err := c.Registry().Identify(c.Name)
+		if err != nil {
+			return Owner{}, fmt.Errorf("identify the cluster %s: %w", c.Name, err)
+		}
+		all, err := c.State.Clusters()
+		if err != nil {
+			return Owner{}, fmt.Errorf("read the cluster records: %w", err)
+		}
+		owner := Owner{ID: own.ID, FormerNames: own.FormerNames}
+		for _, other := range all {
+			if other.ID != own.ID {
+				owner.Others = append(owner.Others, other.ID)
+			}
+		}
+		return owner, nil
+	}
+}
+
+// Ownership says whose ID the name of a snapshot has.
+type Ownership string
+
+const (
+	// Own snapshots have the cluster's ID. Only they count for the schedule and for retention.
+	Own Ownership = "own"
+	// Foreign snapshots have the ID of another cluster in the state.
+	Foreign Ownership = "foreign"
+	// Unknown snapshots have no ID, or one that another site or a lost state has given. They may be the cluster's.
+	Unknown Ownership = "unknown"
+)
+
+func (o Owner) classify(clusterID string) Ownership {
+	switch {
+	case clusterID == "":
+		return Unknown
+	case clusterID == o.ID:
+		return Own
+	case slices.Contains(o.Others, clusterID):
+		return Foreign
+	}
+	return Unknown
+}
+
+var (
+	// ErrForeign is wrapped if a snapshot is not proven to be of the cluster, although a control plane has answered.
+	ErrForeign = errors.New("it is not a snapshot of this cluster")
+	// ErrOwnerUnchecked is wrapped if no control plane has answered.
+	ErrOwnerUnchecked = errors.New("no control plane reports the cluster's Kubernetes CA")
+)
+
+// caReader is a client that can read the Kubernetes CAs of a node. talos.Admin implements it.
+type caReader interface {
+	KubernetesCAs(ctx context.Context, host string) ([]byte, error)
+}
+
+// CheckOwner compares the Kubernetes CA in a snapshot with those of a control plane, and with those that the cluster had before.
+// Names and addresses prove nothing, because a cluster that was created anew has the same.
+func CheckOwner(ctx context.Context, cluster *live.Cluster, location string, c etcdsnapshot.Contents) error {
+	if len(c.CAs) == 0 {
+		return fmt.Errorf("%w, apparently: it has no readable ConfigMap kube-system/kube-root-ca.crt", ErrForeign)
+	}
+	failures := []error{ErrOwnerUnchecked}
+	for _, n := range cluster.LikelyControlPlanes() {
+		client, ok := cluster.Talos(n).(caReader)
+		if !ok {
+			continue
+		}
+		switch cas, err := client.KubernetesCAs(ctx, n.IP); {
+		case err != nil:
+			failures = append(failures, fmt.Errorf("%s: %w", n.Name, err))
+		case c.HasCA(cas):
+			return nil
+		default:
+			return checkFormerCA(ctx, cluster, location, c, n.Name, cas)
+		}
+	}
+	return errors.Join(failures...)
+}

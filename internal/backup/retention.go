@@ -1,0 +1,95 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/talos-provision/provision/internal/util/wording"
+)
+
+// rank says which snapshots may displace one: only those of its own rank, or of a lower number.
+type rank int
+
+const (
+	rankScheduled rank = iota // or taken by a command
+	rankRollout
+	rankAlarm
+	ranks
+)
+
+func (s Snapshot) rank() rank {
+	switch {
+	case !s.clean():
+		return rankAlarm
+	case s.beforeRollout:
+		return rankRollout
+	}
+	return rankScheduled
+}
+
+// retain applies the retention to one generation of snapshots, which are newest first. So those of a cluster that was
+// bootstrapped empty never displace those with its data. Each rank is counted apart, so a day of rollouts or alarms leaves the
+// scheduled history alone.
+func (r *Repository) retain(own []Snapshot, generation int) (kept, surplus []Snapshot) {
+	var newer [ranks]int
+	for _, s := range own {
+		switch {
+		case s.Generation != generation:
+		case slices.Max(newer[:s.rank()+1]) >= r.keep:
+			surplus = append(surplus, s)
+		default:
+			kept = append(kept, s)
+			newer[s.rank()]++
+		}
+	}
+	return kept, surplus
+}
+
+// spare splits off the kept snapshots that a full storage gives up: those before rollouts, as far as there are more clean ones
+// than keep. The newest stays, because its rollout may still need it.
+func (r *Repository) spare(kept []Snapshot) (protected, spared []Snapshot) {
+	count := [ranks]int{}
+	for _, s := range kept {
+		count[s.rank()]++
+	}
+	room := max(r.keep-count[rankScheduled], 1)
+	for _, s := range kept {
+		if s.rank() == rankRollout {
+			if room--; room < 0 {
+				spared = append(spared, s)
+				continue
+			}
+		}
+		protected = append(protected, s)
+	}
+	return protected, spared
+}
+
+func removeAll(ctx context.Context, snapshots []Snapshot) error {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	for _, s := range snapshots {
+		if err := s.storage.remove(ctx, s.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// explainWrite adds the remedy to the error of a write.
+func (r *Repository) explainWrite(err error) error {
+	if !isFull(err) {
+		return explainAccess(err)
+	}
+	remedy := "free up space, or lower upgrade.keepSnapshots"
+	if r.encrypts() {
+		remedy = "free up space, or lower backup.keep"
+	}
+	remedy += fmt.Sprintf(" and restart the daemon; earlier generations and unknown snapshots are never pruned: see `%s`",
+		wording.Command("provision", "cluster", "backup", "list", r.name))
+	if _, isBucket := r.root.(bucket); isBucket {
+		remedy += "; a versioned bucket needs a lifecycle rule"
+	}
+	return fmt.Errorf("%w: %s", err, remedy)
+}

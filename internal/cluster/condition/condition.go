@@ -1,0 +1,170 @@
+// Package condition computes the one condition of a cluster that every command, page and log line shows (I24).
+package condition
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// Facts are the records and the latest observations of one cluster. What is not known is zero.
+type Facts struct {
+	Cluster     string
+	Now         time.Time
+	Inventory   web.InventoryInfo
+	Jobs        []web.Job // the newest first
+	Rollout     web.UpgradeInfo
+	Suspensions []web.Suspension
+	Restores    web.PendingRestores
+	Comparison  web.Comparison
+	Health      web.ClusterHealth
+	// Nodes are only read for a cluster that is unhealthy.
+	Nodes  []web.NodeStatus
+	Backup web.BackupStatus
+	// Rotation is nil unless a rollout has begun a rotation of secrets that is not finished.
+	Rotation *record.Rotation
+}
+
+// kinds has every kind of blocker, in the order in which they should be cleared.
+var kinds = []struct {
+	code   string
+	status web.ConditionStatus
+	find   func(Facts) []web.Blocker
+}{
+	{web.BlockerRestore, web.ConditionBlocked, unfinishedRestore},
+	{web.BlockerStaleEtcd, web.ConditionBlocked, staleMembers},
+	{web.BlockerRejected, web.ConditionBlocked, rejectedInventory},
+	{web.BlockerRemoval, web.ConditionSuspended, unfinishedRemoval},
+	{web.BlockerRolloutFailed, web.ConditionSuspended, failedRollout},
+	{web.BlockerRolloutStopped, web.ConditionSuspended, stoppedRollout},
+	{web.BlockerInstallStopped, web.ConditionSuspended, stoppedInstall},
+	{web.BlockerSuspended, web.ConditionSuspended, suspensions},
+	{web.BlockerUnhealthy, web.ConditionUnhealthy, unhealthy},
+	{web.BlockerRotation, web.ConditionDegraded, unfinishedRotation},
+	{web.BlockerRolloutBlocked, web.ConditionBlocked, blockedRollouts},
+	{web.BlockerCordoned, web.ConditionDegraded, cordons},
+	{web.BlockerBackup, web.ConditionDegraded, failingBackup},
+	{web.BlockerSettings, web.ConditionDegraded, outdatedSettings},
+	{web.BlockerOutOfSync, web.ConditionOutOfSync, manualRollouts},
+	{web.BlockerUnmanaged, web.ConditionOutOfSync, unmanagedMembers},
+}
+
+// Of returns the condition of a cluster.
+func Of(f Facts) web.Condition {
+	c := web.Condition{Cluster: f.Cluster}
+	if f.Inventory.Commit != nil {
+		c.Commit = f.Inventory.Commit.Hash
+	}
+	c.Running, c.Since = f.running()
+	for _, k := range kinds {
+		for _, b := range k.find(f) {
+			if b.Code = k.code; len(c.Blockers) == 0 {
+				c.Status, c.Since, c.Next = k.status, b.Since, b.Command
+			}
+			c.Blockers = append(c.Blockers, b)
+		}
+	}
+	if len(c.Blockers) > 0 {
+		return c
+	}
+	switch c.Message = f.unknown(); {
+	case c.Running != "":
+		c.Status, c.Message = web.ConditionProgressing, ""
+	case c.Message != "":
+		c.Status = web.ConditionUnknown
+	default:
+		c.Status = web.ConditionReady
+	}
+	return c
+}
+
+// running describes the job that is active, or else the rollout that the daemon is going to start.
+func (f Facts) running() (text string, since time.Time) {
+	switch u, job := f.Rollout, f.activeJob(); {
+	case u.Active:
+		return prefixed("the "+f.rolloutTitle()+" is running", u.Progress.String()), u.Started
+	case job.ID != "":
+		return "the " + job.What() + " " + job.ID + " is running", job.Started
+	case len(f.Suspensions) > 0, u.Blocked != "", f.Rollout.IsStopped():
+	case u.Waits != "" && u.Until.IsZero():
+		return "a rollout is waiting for " + u.Waits, time.Time{}
+	case u.Waits != "":
+		return "a rollout is waiting for " + u.Waits + ", until " + u.Until.UTC().Format("2006-01-02 15:04 MST"), time.Time{}
+	case slices.ContainsFunc(f.rollouts(), func(r web.Rollout) bool { return r.Automatic && len(r.Findings) == 0 }):
+		return "the daemon is about to start a rollout", time.Time{}
+	}
+	return "", time.Time{}
+}
+
+// activeJob includes a job of another process. It is zero if there is none.
+func (f Facts) activeJob() web.Job {
+	if i := slices.IndexFunc(f.Jobs, func(j web.Job) bool { return j.Active }); i >= 0 {
+		return f.Jobs[i]
+	}
+	if u := f.Rollout; len(u.Nodes) > 0 && u.Finished.IsZero() && u.Stopped == "" && u.Waits == "" {
+		return web.Job{Past: store.Past{ID: u.ID, Upgrade: true, Kind: u.Software, Started: u.Started}}
+	}
+	return web.Job{}
+}
+
+func (f Facts) isBusy() bool { return f.Rollout.Active || f.activeJob().ID != "" }
+
+// lastChange is when the newest job has ended.
+func (f Facts) lastChange() (at time.Time) {
+	for _, j := range f.Jobs {
+		if j.Finished.After(at) {
+			at = j.Finished
+		}
+	}
+	return at
+}
+
+// isCompared reports whether the comparison is newer than the inventory and every job (I14).
+func (f Facts) isCompared() bool {
+	at := f.Comparison.Time
+	return !at.IsZero() && !f.isBusy() && !at.Before(f.Inventory.Loaded) && !at.Before(f.lastChange())
+}
+
+// rollouts returns those that the cluster is known to need.
+func (f Facts) rollouts() []web.Rollout {
+	if !f.isCompared() {
+		return nil
+	}
+	return f.Comparison.Rollouts
+}
+
+// unknown says why a cluster without blockers is not known to be Ready, or returns "".
+func (f Facts) unknown() string {
+	switch h := f.Health; {
+	case h.Status == "":
+		return "no daemon has probed a member of it"
+	case h.Status != web.ClusterHealthy:
+		i := slices.IndexFunc(h.Findings, func(f web.HealthIssue) bool { return f.Status == web.ClusterUnknown })
+		if i < 0 {
+			return "it has not been probed since its last job"
+		}
+		if issue := h.Findings[i]; issue.Code == string(verdict.WrongCluster) { // no other line has the remedy
+			return describeIssue(issue) + "; " + issue.Hint
+		}
+		return describeIssue(h.Findings[i])
+	case !f.isCompared() || f.Comparison.Stale(f.Now) || len(f.Comparison.Rollouts) > 0:
+		return "it is healthy, and has not been compared with the latest inventory yet"
+	case len(f.Comparison.Unknown) > 0:
+		return "it is healthy, but was not fully compared: " + f.Comparison.Unknown[0]
+	}
+	return ""
+}
+
+func describeIssue(f web.HealthIssue) string { return cmp.Or(prefixed(f.Node, f.Text), f.Code) }
+
+func prefixed(prefix, text string) string {
+	if prefix == "" || text == "" {
+		return prefix + text
+	}
+	return prefix + ": " + text
+}

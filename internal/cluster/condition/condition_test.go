@@ -1,0 +1,129 @@
+package condition_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/internal/cluster/condition"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// ready returns the facts of a cluster that is healthy and in sync, a minute after its last job.
+func ready() condition.Facts {
+	now := time.Now()
+	return condition.Facts{
+		Cluster:    "prod",
+		Now:        now,
+		Inventory:  web.InventoryInfo{Loaded: now.Add(-time.Hour), Commit: &web.Commit{Hash: "aaaaaaaaaaaaaaaa"}},
+		Jobs:       []web.Job{{Past: store.Past{ID: "u1", Upgrade: true, Started: now.Add(-time.Hour), Finished: now.Add(-time.Minute), Outcome: store.PastDone}}},
+		Comparison: web.Comparison{Time: now},
+		Health:     web.ClusterHealth{Status: web.ClusterHealthy, Checked: now},
+	}
+}
+
+func failed(f *condition.Facts) {
+	f.Rollout = web.UpgradeInfo{ID: "u1", Stopped: "a node failed", Nodes: []web.UpgradeNode{{Node: "n1", State: "Failed", Message: "rolled back", Cordoned: true}}}
+	f.Suspensions = []web.Suspension{{Cause: store.SuspendedByFailure, Kind: "talos", Since: time.Now()}}
+}
+
+func needs(r web.Rollout) func(*condition.Facts) {
+	r.Kind, r.Nodes = "talos", []web.RolloutNode{{Node: "n1"}}
+	return func(f *condition.Facts) { f.Comparison.Rollouts = []web.Rollout{r} }
+}
+
+func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
+	t.Parallel()
+	const resume, rotate = "provision resume --cluster prod", "provision cluster rotate prod"
+	type summary struct {
+		Status web.ConditionStatus
+		Codes  []string
+		Next   string
+	}
+	for name, tt := range map[string]struct {
+		change func(*condition.Facts)
+		want   summary
+	}{
+		"nothing":                  {func(*condition.Facts) {}, summary{Status: web.ConditionReady}},
+		"no probe":                 {func(f *condition.Facts) { f.Health = web.ClusterHealth{} }, summary{Status: web.ConditionUnknown}},
+		"an old comparison":        {func(f *condition.Facts) { f.Now = f.Now.Add(24 * time.Hour) }, summary{Status: web.ConditionUnknown}},
+		"a newer inventory":        {func(f *condition.Facts) { f.Inventory.Loaded = time.Now().Add(time.Second) }, summary{Status: web.ConditionUnknown}},
+		"a node was not compared":  {func(f *condition.Facts) { f.Comparison.Unknown = []string{"n1"} }, summary{Status: web.ConditionUnknown}},
+		"a job ended before nodes": {func(f *condition.Facts) { f.Rollout = web.UpgradeInfo{ID: "u2", Started: time.Now()} }, summary{Status: web.ConditionReady}},
+		"a running job's cordon": {
+			func(f *condition.Facts) {
+				f.Rollout = web.UpgradeInfo{Active: true, Nodes: []web.UpgradeNode{{Node: "n1", Cordoned: true}}}
+			},
+			summary{Status: web.ConditionProgressing},
+		},
+		"a cordon that Kubernetes no longer has": {
+			func(f *condition.Facts) {
+				f.Rollout = web.UpgradeInfo{Finished: time.Now(), Nodes: []web.UpgradeNode{{Node: "n1", Cordoned: true}}}
+			},
+			summary{Status: web.ConditionReady},
+		},
+		"a failed node": {failed, summary{web.ConditionSuspended, []string{web.BlockerRolloutFailed, web.BlockerCordoned}, resume}},
+		"a failed node and a rejected commit": {
+			func(f *condition.Facts) {
+				failed(f)
+				f.Inventory.Refused = &web.Refusal{Generation: "bbbbbbbbbbbbbbbb", Reason: "invalid"}
+			},
+			summary{web.ConditionBlocked, []string{web.BlockerRejected, web.BlockerRolloutFailed, web.BlockerCordoned}, "git revert --no-edit --no-merges aaaaaaaaaaaa..bbbbbbbbbbbb && git push"},
+		},
+		"an unsigned commit": {
+			func(f *condition.Facts) {
+				f.Inventory.Refused = &web.Refusal{Generation: "bbbbbbbbbbbbbbbb", Reason: "unsigned"}
+			},
+			summary{web.ConditionBlocked, []string{web.BlockerRejected}, "provision reload"},
+		},
+		"between the passes of a rotation": {
+			func(f *condition.Facts) {
+				needs(web.Rollout{})(f)
+				f.Rotation = &record.Rotation{Pass: "accept", Done: true}
+			},
+			summary{web.ConditionDegraded, []string{web.BlockerRotation, web.BlockerOutOfSync}, rotate},
+		},
+		"a running pass": {
+			func(f *condition.Facts) {
+				f.Rollout, f.Rotation = web.UpgradeInfo{Active: true, Software: "config"}, &record.Rotation{Pass: "use"}
+			},
+			summary{Status: web.ConditionProgressing},
+		},
+		"a failed pass": {
+			func(f *condition.Facts) {
+				failed(f)
+				f.Rollout.Software, f.Rotation = "config", &record.Rotation{Pass: "use"}
+			},
+			summary{web.ConditionSuspended, []string{web.BlockerRolloutFailed, web.BlockerRotation, web.BlockerCordoned}, rotate},
+		},
+		"a failed upgrade during a rotation": {
+			func(f *condition.Facts) {
+				failed(f)
+				f.Rotation = &record.Rotation{Pass: "use"}
+			},
+			summary{web.ConditionSuspended, []string{web.BlockerRolloutFailed, web.BlockerRotation, web.BlockerCordoned}, resume},
+		},
+		"an automatic rollout": {needs(web.Rollout{Automatic: true}), summary{Status: web.ConditionProgressing}},
+		"a canary version": {
+			needs(web.Rollout{Selection: "n1"}), summary{web.ConditionOutOfSync, []string{web.BlockerOutOfSync}, "provision upgrade --cluster prod --node n1 --stops"},
+		},
+		"a downgrade": {
+			needs(web.Rollout{Automatic: true, Findings: []web.Obstacle{{Code: "downgrade"}}}),
+			summary{web.ConditionBlocked, []string{web.BlockerRolloutBlocked}, "provision upgrade --cluster prod --stops --downgrade"},
+		},
+	} {
+		f := ready()
+		tt.change(&f)
+		c := condition.Of(f)
+		got := summary{Status: c.Status, Next: c.Next}
+		for _, b := range c.Blockers {
+			got.Codes = append(got.Codes, b.Code)
+		}
+		if diff := cmp.Diff(tt.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}

@@ -1,0 +1,239 @@
+package condition
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// This file has the blockers that jobs leave behind, and those that keep a rollout from starting.
+
+// command returns a command line for the cluster. A flag without a value is left out.
+func (f Facts) command(verb string, flagsAndValues ...string) string {
+	words := slices.Concat([]string{"provision"}, strings.Fields(verb), []string{"--cluster", f.Cluster})
+	for pair := range slices.Chunk(flagsAndValues, 2) {
+		if pair[1] != "" {
+			words = append(words, pair...)
+		}
+	}
+	return wording.Command(words...)
+}
+
+func title(u web.UpgradeInfo) string {
+	text := rollout.Fill(rollout.Of(u.Software).Title, " of {cluster}", "", " from {cluster}", "", "{to}", u.Target)
+	return strings.TrimSpace(text)
+}
+
+func unfinishedRestore(f Facts) (found []web.Blocker) {
+	for _, r := range f.Restores.Unfinished {
+		if r.Cluster == f.Cluster && !r.Active {
+			found = append(found, web.Blocker{
+				Message: "the etcd restore " + r.ID + " is unfinished, and blocks rollouts and backups", Run: r.ID, Since: f.endOf(r.ID),
+				Hint: "add --identity FILE, unless the key of sops decrypts the snapshot", Command: wording.Command("provision", "cluster", "restore", f.Cluster),
+			})
+		}
+	}
+	return found
+}
+
+// endOf returns when a job has stopped, or the zero time.
+func (f Facts) endOf(id string) time.Time {
+	if i := slices.IndexFunc(f.Jobs, func(j web.Job) bool { return j.ID == id }); i >= 0 {
+		return f.Jobs[i].Finished
+	}
+	return time.Time{}
+}
+
+func staleMembers(f Facts) (found []web.Blocker) {
+	for _, m := range f.Restores.Stale {
+		if m.Cluster == f.Cluster && !f.isBusy() {
+			found = append(found, web.Blocker{
+				Nodes: []string{m.Node}, Message: prefixed(m.Node, m.Text()), Since: m.Since, Hint: "keep it powered off until it is wiped",
+				Command: f.command("install", "--node", m.Node, "--reinstall", m.Node),
+			})
+		}
+	}
+	return found
+}
+
+// lastJob returns the newest job if a stop or a failure of it has suspended the cluster.
+func (f Facts) lastJob() (job web.Job, suspends bool) {
+	if len(f.Jobs) == 0 || f.isBusy() {
+		return job, false
+	}
+	job = f.Jobs[0]
+	return job, job.Outcome != store.PastDone && slices.ContainsFunc(f.Suspensions, func(s web.Suspension) bool {
+		return (s.Cause == store.SuspendedByStop || s.Cause == store.SuspendedByFailure) && !s.Since.Before(job.Started)
+	})
+}
+
+func unfinishedRemoval(f Facts) []web.Blocker {
+	job, suspends := f.lastJob()
+	if !suspends || !rollout.Of(job.Kind).Removes || job.Target == "" {
+		return nil
+	}
+	return []web.Blocker{{
+		Nodes: []string{job.Target}, Message: prefixed("the removal of "+job.Target+" is unfinished", job.Error), Run: job.ID, Since: job.Finished,
+		Hint: "repeat the flags of the first attempt, such as --dead", Command: f.command("remove " + job.Target),
+	}}
+}
+
+func stoppedInstall(f Facts) []web.Blocker {
+	job, suspends := f.lastJob()
+	if !suspends || job.Upgrade || job.Kind != "" || job.Outcome != store.PastStopped {
+		return nil
+	}
+	return []web.Blocker{{Message: "the installation " + job.ID + " was stopped", Run: job.ID, Since: job.Finished, Command: rollout.ResumeCommand(f.Cluster)}}
+}
+
+// failedNodes returns those of a rollout that is stopped, or whose failure has suspended the cluster.
+func (f Facts) failedNodes() []web.UpgradeNode {
+	suspends := slices.ContainsFunc(f.Suspensions, func(s web.Suspension) bool {
+		return s.Cause == store.SuspendedByFailure && !s.Since.Before(f.Rollout.Started)
+	})
+	if f.Rollout.Active || !f.Rollout.IsStopped() && !suspends {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(f.Rollout.Nodes), func(n web.UpgradeNode) bool { return n.State != string(lifecycle.Failed) })
+}
+
+func failedRollout(f Facts) (found []web.Blocker) {
+	for _, n := range f.failedNodes() {
+		if i := slices.IndexFunc(found, func(b web.Blocker) bool { return b.Reason == n.Message }); i >= 0 {
+			found[i].Nodes = append(found[i].Nodes, n.Node)
+			continue
+		}
+		found = append(found, web.Blocker{
+			Reason: n.Message, Nodes: []string{n.Node}, Run: f.Rollout.ID, Since: n.Since, Command: f.continueCommand(),
+			Message: prefixed("the "+f.rolloutTitle()+" failed on "+n.Node, prefixed(n.Message, n.Error)),
+			Hint:    strings.Trim(n.Hint+"; "+f.withdrawalHint(store.SuspendedByFailure), "; "),
+		})
+	}
+	return found
+}
+
+// withdrawalHint offers a commit as the other way out, if one would end the suspension of a cause.
+func (f Facts) withdrawalHint(cause string) string {
+	if !slices.ContainsFunc(f.Suspensions, func(s web.Suspension) bool { return s.Cause == cause && s.Kind != "" }) {
+		return ""
+	}
+	if f.currentPass() != "" { // reverting the commit would delete secrets that nodes have already
+		return "until its last pass, --revert takes the rotation back instead"
+	}
+	if cause == store.SuspendedByFailure {
+		return "if the change itself is bad, revert or correct it in the inventory"
+	}
+	return "to end it instead, revert the change in the inventory"
+}
+
+func stoppedRollout(f Facts) []web.Blocker {
+	if !f.Rollout.IsStopped() || len(f.failedNodes()) > 0 {
+		return nil
+	}
+	b := web.Blocker{
+		Message: prefixed("the "+f.rolloutTitle()+" is unfinished", f.Rollout.Stopped), Run: f.Rollout.ID, Since: f.endOf(f.Rollout.ID),
+		Hint: f.withdrawalHint(store.SuspendedByStop), Command: f.continueCommand(),
+	}
+	if i := slices.IndexFunc(f.Suspensions, func(s web.Suspension) bool { return s.Cause == store.SuspendedByStop }); i >= 0 {
+		b.Message, b.Since = "the "+f.rolloutTitle()+" was stopped by "+cmp.Or(f.Suspensions[i].By, "an operator"), f.Suspensions[i].Since
+	}
+	return []web.Blocker{b}
+}
+
+// suspensions leaves out those that the blocker of a rollout describes.
+func suspensions(f Facts) (found []web.Blocker) {
+	described := map[string]bool{store.SuspendedByFailure: len(f.failedNodes()) > 0, store.SuspendedByStop: len(stoppedRollout(f)) > 0}
+	for _, s := range f.Suspensions {
+		if s.Cluster = f.Cluster; !described[s.Cause] {
+			found = append(found, s.Blocker())
+		}
+	}
+	return found
+}
+
+// acceptingFlags are the flags with which an operator accepts what a finding refuses.
+var acceptingFlags = map[upgrade.Code]string{upgrade.CodeDowngrade: "--downgrade", upgrade.CodeSingleNode: "--single-node"}
+
+// rolloutCommand returns the command that carries out a rollout, with the flags that its findings ask for.
+func (f Facts) rolloutCommand(r web.Rollout) string {
+	kind := rollout.Of(r.Kind)
+	words := make([]string, 0, 2+len(r.Findings))
+	words = append(words, f.command(kind.Command, "--node", r.Selection), kind.FromInventory)
+	for _, o := range r.Findings {
+		words = append(words, acceptingFlags[upgrade.Code(o.Code)])
+	}
+	return strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " ")
+}
+
+// blockedRollouts returns each obstacle once, although an unhealthy etcd is in the way of every kind of rollout.
+func blockedRollouts(f Facts) (found []web.Blocker) {
+	if f.Rollout.IsStopped() || f.isBusy() {
+		return nil
+	}
+	add := func(r web.Rollout) {
+		for _, o := range r.Findings {
+			b := web.Blocker{Reason: o.Code, Nodes: o.Nodes, Message: "the " + rollout.Of(r.Kind).Noun + " is blocked: " + o.Text, Hint: o.Hint, Command: f.rolloutCommand(r)}
+			switch upgrade.Code(o.Code) {
+			case upgrade.CodeHeld:
+				b.Hint, b.Command = "wait until the machine may be changed again", f.command("release "+wording.FoldNames(o.Nodes))
+			case upgrade.CodeConfigUndone:
+				b.Command = rollout.ResumeCommand(f.Cluster)
+			case upgrade.CodeConfigForbidden:
+				if o.Hint == verdict.FillHint(verdict.RotatedSecretsHint, f.Cluster, "") {
+					b.Command = f.rotateCommand() + " --from-cluster"
+				}
+			case upgrade.CodeDowngrade:
+				b.Hint = "only an operator may downgrade these nodes; or commit the version that they run"
+			default:
+			}
+			if o.Code != string(upgrade.CodeUnfinished) && !slices.ContainsFunc(found, func(told web.Blocker) bool { return told.Reason == o.Code }) {
+				found = append(found, b)
+			}
+		}
+	}
+	for _, r := range f.rollouts() {
+		add(r)
+	}
+	if u := f.Rollout; u.Blocked != "" && len(found) == 0 && len(f.Suspensions) == 0 {
+		waiting := waitingRollout(u)
+		if len(waiting.Findings) == 0 {
+			waiting.Findings = []web.Obstacle{{Text: u.Blocked, Hint: "the daemon retries by itself"}}
+		}
+		add(waiting)
+	}
+	return found
+}
+
+// waitingRollout describes the rollout that the daemon has been asked for, and cannot start or continue.
+func waitingRollout(u web.UpgradeInfo) web.Rollout {
+	r := web.Rollout{Kind: u.Software, Findings: u.Obstacles}
+	if u.Request != nil {
+		r.Kind, _ = u.Request.Kind() // a request for two kinds is never stored
+		r.Selection = u.Request.Nodes
+	}
+	return r
+}
+
+func manualRollouts(f Facts) (found []web.Blocker) {
+	for _, r := range f.rollouts() {
+		if r.Automatic || len(r.Findings) > 0 || f.Rollout.IsStopped() || f.Rollout.Waits != "" {
+			continue
+		}
+		b := web.Blocker{Reason: r.Kind, Command: f.rolloutCommand(r)}
+		for _, n := range r.Nodes {
+			b.Nodes = append(b.Nodes, n.Node)
+		}
+		b.Message = wording.FoldNames(b.Nodes) + ": the " + title(web.UpgradeInfo{Software: r.Kind, Target: r.Target}) + " has not been started"
+		found = append(found, b)
+	}
+	return found
+}

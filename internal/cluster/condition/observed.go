@@ -1,0 +1,127 @@
+package condition
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/cluster/probe"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// This file has the blockers that the daemon observes: in its source, in the cluster and in the backup storage.
+
+// revertible are the reasons for a rejection that lie in the files of a commit.
+var revertible = []source.Reason{source.Invalid, source.Emptied, source.TooLarge, source.Unsafe}
+
+func rejectedInventory(f Facts) []web.Blocker {
+	r := f.Inventory.Refused
+	if r == nil {
+		return nil
+	}
+	b := web.Blocker{Reason: r.Reason, Message: "the latest inventory is not used: " + r.Error, Since: r.Time, Hint: "fix the cause first", Command: "provision reload"}
+	if i := slices.IndexFunc(r.Findings, func(f inventory.Finding) bool { return f.Severity == inventory.Error }); i >= 0 {
+		b.Message = "the latest inventory is not used: " + prefixed(r.Findings[i].File, r.Findings[i].Message)
+		if b.Hint = r.Findings[i].Hint; b.Hint == "" {
+			b.Hint = "fix the file first"
+		}
+	}
+	if inUse := f.Inventory.Commit; inUse != nil && r.Generation != "" && slices.Contains(revertible, source.Reason(r.Reason)) {
+		from, to := inUse.Hash[:min(len(inUse.Hash), 12)], r.Generation[:min(len(r.Generation), 12)]
+		b.Message = strings.Replace(b.Message, "the latest inventory", "the commit "+to[:min(len(to), 8)], 1)
+		b.Hint = strings.TrimSuffix(b.Hint, " first") + "; or revert all commits since the one in use"
+		b.Command = "git revert --no-edit --no-merges " + from + ".." + to + " && git push"
+	}
+	return []web.Blocker{b}
+}
+
+// unhealthy returns the findings of the verdict by their code and their command.
+func unhealthy(f Facts) (found []web.Blocker) {
+	for _, issue := range f.Health.Findings {
+		if issue.Status != web.ClusterUnhealthy {
+			continue
+		}
+		b := web.Blocker{Reason: issue.Code, Message: describeIssue(issue), Hint: issue.Hint, Command: wording.Command("provision", "cluster", "health", f.Cluster)}
+		var h web.NodeHealth
+		if i := slices.IndexFunc(f.Nodes, func(n web.NodeStatus) bool { return n.Node == issue.Node }); i >= 0 {
+			h = f.Nodes[i].Health
+		}
+		switch b.Since = h.Since; {
+		case h.Held: // somebody is working on it, and the cluster's own findings say whether that hurts
+			continue
+		case h.Status == lifecycle.Down && strings.EqualFold(h.Power, "off") && probe.MayPowerOn(h) && !h.Restoring:
+			b.Command = f.command("bmc power on", "--node", issue.Node)
+		case issue.Code == string(verdict.EtcdAlarm) && issue.Subject == "NOSPACE":
+			b.Command = wording.Command("provision", "cluster", "defrag", f.Cluster)
+		}
+		i := slices.IndexFunc(found, func(o web.Blocker) bool { return o.Reason == b.Reason && o.Command == b.Command })
+		if i < 0 {
+			i, found = len(found), append(found, b)
+		}
+		if issue.Node != "" && !slices.Contains(found[i].Nodes, issue.Node) {
+			found[i].Nodes = append(found[i].Nodes, issue.Node)
+		}
+	}
+	return found
+}
+
+// cordons believes Kubernetes, and the record of a node only until the next probe. A running job ends its own cordons.
+func cordons(f Facts) []web.Blocker {
+	b := web.Blocker{Command: rollout.ResumeCommand(f.Cluster)}
+	for _, issue := range f.Health.Findings {
+		if issue.Code == string(verdict.Cordoned) && f.Health.Checked.After(f.lastChange()) {
+			b.Nodes = append(b.Nodes, issue.Node)
+		}
+	}
+	for _, n := range f.Rollout.Nodes {
+		probed := f.Health.Status == web.ClusterHealthy && f.Health.Checked.After(n.Since) && f.Health.Checked.After(f.lastChange()) && !f.Rollout.IsStopped()
+		if n.Cordoned && (!probed || slices.Contains(b.Nodes, n.Node)) {
+			b.Nodes, b.Since, b.Run = append(b.Nodes, n.Node), n.Since, f.Rollout.ID
+		}
+	}
+	if len(b.Nodes) == 0 || f.isBusy() || f.Rollout.Waits != "" && f.Rollout.Finished.IsZero() && f.Rollout.Blocked == "" && len(f.Suspensions) == 0 {
+		return nil
+	}
+	slices.Sort(b.Nodes)
+	b.Nodes = slices.Compact(b.Nodes)
+	if b.Message = wording.FoldNames(b.Nodes) + ": cordoned by provision"; !f.Rollout.IsStopped() {
+		b.Hint = "a node is only uncordoned when it is healthy and not on hold"
+	}
+	return []web.Blocker{b}
+}
+
+func failingBackup(f Facts) []web.Blocker {
+	b := web.Blocker{Hint: f.Backup.Remedy, Command: cmp.Or(f.Backup.Command, wording.Command("provision", "cluster", "backup", "take", f.Cluster))}
+	switch s := f.Backup; {
+	case s.Error != "":
+		b.Message, b.Since = "the scheduled etcd snapshot is failing: "+s.Error, s.FailingSince
+	case s.Overdue:
+		b.Message, b.Since = "the latest etcd snapshot is more than two intervals old", s.Newest
+	default:
+		return nil
+	}
+	return []web.Blocker{b}
+}
+
+func unmanagedMembers(f Facts) (found []web.Blocker) {
+	for _, m := range f.Comparison.Unmanaged {
+		if f.isCompared() {
+			found = append(found, web.Blocker{Reason: m.Role, Nodes: []string{m.Name}, Message: m.Text(), Hint: "restore its file, or remove it", Command: m.Command})
+		}
+	}
+	return found
+}
+
+func outdatedSettings(f Facts) []web.Blocker {
+	drift := f.Inventory.Settings
+	if drift == nil {
+		return nil
+	}
+	return []web.Blocker{{Message: drift.Text(), Since: drift.Since, Hint: drift.Remedy, Command: drift.Command}}
+}

@@ -1,0 +1,51 @@
+package condition
+
+import (
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// unfinishedRotation leaves one that is being rolled out to the text of the running job.
+func unfinishedRotation(f Facts) []web.Blocker {
+	if f.Rotation == nil || f.isBusy() {
+		return nil
+	}
+	b := web.Blocker{Reason: f.Rotation.Pass, Message: verdict.DescribeRotation(f.Rotation.Pass), Since: f.lastChange(), Command: f.rotateCommand()}
+	if f.Rotation.Done {
+		b.Message = "a rotation of its secrets is unfinished, after the pass " + f.Rotation.Pass
+	}
+	if f.Inventory.Commit != nil {
+		b.Hint = "run it in an up-to-date checkout, and push the secrets bundle when it says so"
+	}
+	return []web.Blocker{b}
+}
+
+func (f Facts) rotateCommand() string {
+	return wording.Command("provision", "cluster", "rotate", f.Cluster)
+}
+
+// currentPass returns the pass of a rotation that the newest rollout carries out, or "".
+func (f Facts) currentPass() string {
+	if r := f.Rotation; r != nil && !r.Done && rollout.Of(f.Rollout.Software).Configures {
+		return r.Pass
+	}
+	return ""
+}
+
+// continueCommand returns what continues the newest rollout. That of a rotation also goes on to the following passes.
+func (f Facts) continueCommand() string {
+	if f.currentPass() != "" {
+		return f.rotateCommand()
+	}
+	return rollout.ResumeCommand(f.Cluster)
+}
+
+// rolloutTitle is the title of the newest rollout, with its pass.
+func (f Facts) rolloutTitle() string {
+	if pass := f.currentPass(); pass != "" {
+		return title(f.Rollout) + " for the pass " + pass + " of a rotation"
+	}
+	return title(f.Rollout)
+}

@@ -1,0 +1,143 @@
+// Package live is the handle on a running cluster: its members, the machines behind them, its Talos and Kubernetes APIs, its
+// claim in the state, and its events. Every job that works on a running cluster gets one, and so does a backup.
+package live
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/clients"
+	"github.com/talos-provision/provision/internal/cluster/clusters"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// Options say which cluster is meant, and how it is reached.
+type Options struct {
+	Name string
+	// Inventory is the folder that Tree was read from.
+	Inventory string
+	Tree      *inventory.Tree
+	// StandIns are members without a file. They are added to Tree, also after a Reload.
+	StandIns []inventory.Node
+	State    *store.Store
+	// Access returns the talosconfig of a node's cluster, or nil if the inventory names none.
+	Access func(inventory.Node) (*talos.Access, error)
+	// Dial logs in to the BMC of a node.
+	Dial func(context.Context, inventory.Node) (*bmc.Client, error)
+	// Leases returns the addresses that our DHCP gave to each MAC. It may be nil.
+	Leases func() map[string][]netip.Addr
+	// KubeconfigFile replaces the kubeconfig from a control plane. It may be empty.
+	KubeconfigFile string
+	// CallTimeout limits one API call, and Poll is the interval of Await.
+	CallTimeout, Poll time.Duration
+	// Publish gets every event after it was stored.
+	Publish func(store.Event)
+	Log     *slog.Logger
+}
+
+// Cluster is a handle for one piece of work. It is safe for concurrent use.
+type Cluster struct {
+	Options
+	Clients clients.Set
+	// Fleet has the whole inventory, because a machine may turn out to be a node of another cluster.
+	Fleet *observation.Fleet
+
+	// newest is nil unless a daemon follows the inventory.
+	newest func() source.Generation
+
+	mu sync.Mutex
+	// reloaded is nil until Reload has read the folder.
+	reloaded *inventory.Tree
+	// observed has the machines that Identify has seen, by node ID.
+	observed map[string]*observation.Machine
+	// moved has the addresses that a config change has given to nodes, by node name.
+	moved map[string]string
+}
+
+// New contacts nothing. ctx may carry the clients of a test: see clients.With.
+func New(ctx context.Context, o Options) *Cluster {
+	o.Tree = o.withStandIns(o.Tree)
+	c := &Cluster{Options: o, Fleet: observation.NewFleet(o.Tree.Nodes), moved: map[string]string{}}
+	c.Clients = clients.Of(ctx, c.networkClients())
+	return c
+}
+
+// Registry returns the cluster records for the inventory that the work began with, in which the cluster has its name.
+func (c *Cluster) Registry() clusters.Registry {
+	return clusters.Registry{State: c.State, Folder: c.Inventory, Nodes: c.Tree.Nodes}
+}
+
+// Refused says why a job would be unsafe. Nothing was done.
+type Refused string
+
+// Error implements error.
+func (r Refused) Error() string { return string(r) }
+
+// Claim claims every node of the cluster in the state. This excludes the other jobs of this process, and the controllers that
+// share the state. The error wraps upgrade.ErrLocked if one of them has a node.
+func (c *Cluster) Claim(ctx context.Context, what string) (release func(context.Context) error, err error) {
+	if _, err := c.Registry().Sync(c.Name); err != nil {
+		return nil, err
+	}
+	if former, err := c.Registry().StoredName(c.Name); err != nil {
+		return nil, err
+	} else if former != c.Name {
+		return nil, fmt.Errorf("%w: %s was renamed, and a job still works under a former name: see `provision status`", upgrade.ErrLocked, c.Name)
+	}
+	nodes := c.Nodes()
+	ids := make([]string, 0, len(nodes))
+	for _, n := range nodes {
+		ids = append(ids, n.ID())
+	}
+	claim, err := c.State.Claim(ctx, ids, what)
+	if errors.Is(err, store.ErrClaimed) {
+		return nil, fmt.Errorf("%w: %w", upgrade.ErrLocked, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return claim.Release, nil
+}
+
+// Announce stores an event, and then publishes it.
+func (c *Cluster) Announce(event store.Event) error {
+	if err := c.State.Tell(event); err != nil {
+		return err
+	}
+	c.Publish(event)
+	return nil
+}
+
+// Await polls until nothing is left to wait for, or until the timeout. Errors do not end it, because the API server may have
+// just lost a control plane.
+func (c *Cluster) Await(ctx context.Context, timeout time.Duration, poll func(context.Context) (waits string, err error)) error {
+	deadline := time.Now().Add(timeout)
+	for {
+		waits, err := poll(ctx)
+		switch {
+		case err == nil && waits == "":
+			return nil
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case time.Now().After(deadline) && err != nil:
+			return err
+		case time.Now().After(deadline):
+			return fmt.Errorf("after %v, %s", timeout.Round(time.Second), waits)
+		}
+		if err := clock.Sleep(ctx, c.Poll); err != nil {
+			return err
+		}
+	}
+}

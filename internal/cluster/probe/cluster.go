@@ -1,0 +1,90 @@
+package probe
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
+)
+
+// cluster is the nodes of a cluster in this site, and its Kubernetes API.
+type cluster struct {
+	name    string
+	nodes   []*node
+	ledger  ledger // nil until it is loaded
+	unsaved bool   // the state has an older ledger
+	sawEtcd bool
+	// partial means that it also has nodes in other sites.
+	partial bool
+	etcd    verdict.Etcd
+	verdict verdict.Verdict
+
+	api      *kubernetes.Cluster
+	failures int // lists that have failed in a row
+	// objects are the Nodes by name and by address. It is nil if the last list has failed.
+	objects map[string]*kubernetes.Node
+}
+
+// listNodes reads all Node objects in one request.
+func (c *cluster) listNodes(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	c.objects = nil
+	if c.api == nil {
+		c.api = c.connect(ctx, listTimeout)
+	}
+	if c.api == nil {
+		return
+	}
+	listed, err := c.api.Readiness(ctx)
+	if err != nil { // the verdict tells an outage from an endpoint that this host cannot reach
+		// While its CA is rotated, one control plane may hand out a kubeconfig that another one rejects.
+		outdated := errors.Is(err, kubernetes.ErrUnauthorized) || errors.Is(err, kubernetes.ErrWrongAuthority)
+		if c.failures++; outdated || c.failures%seldom == 1 {
+			c.api = nil // the endpoint may have moved, or the certificate has expired
+		}
+		return
+	}
+	c.failures, c.objects = 0, make(map[string]*kubernetes.Node, 2*len(listed))
+	for i, object := range listed {
+		short, _, _ := strings.Cut(object.Name, ".")
+		for _, key := range append([]string{short}, object.Addresses...) {
+			if c.objects[key] == nil {
+				c.objects[key] = &listed[i]
+			}
+		}
+		c.objects[object.Name] = &listed[i]
+	}
+}
+
+// connect gets a kubeconfig from a control plane. It returns nil if none gives one.
+func (c *cluster) connect(ctx context.Context, timeout time.Duration) *kubernetes.Cluster {
+	for _, n := range c.nodes {
+		if !n.answers() || !n.controlPlane {
+			continue
+		}
+		kubeconfig, err := n.talos.Kubeconfig(ctx, n.host)
+		if err != nil || kubernetes.SelfContained(kubeconfig) != nil {
+			continue
+		}
+		if api, err := kubernetes.Connect(kubeconfig, timeout); err == nil {
+			return api
+		}
+	}
+	return nil
+}
+
+// object returns the Node of a node, or nil.
+func (n *node) object() *kubernetes.Node {
+	objects := n.cluster.objects
+	if n.answers() {
+		return objects[n.vitals.Kubernetes.Name]
+	}
+	if object := objects[n.Name]; object != nil {
+		return object
+	}
+	return objects[n.IP]
+}

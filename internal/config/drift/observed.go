@@ -1,0 +1,64 @@
+package drift
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/config/canonical"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// inspector is a Reader that can ask a node about itself.
+type inspector interface {
+	Inspect(ctx context.Context, host string) talos.Running
+}
+
+// hardwareReader is a Reader that can list the links, disks and volumes of a node.
+type hardwareReader interface {
+	Hardware(ctx context.Context, host string) (canonical.Hardware, error)
+}
+
+// observed is what the effect of a change may depend on, although no config states it.
+type observed struct {
+	hostname, version string
+	hardware          *canonical.Hardware
+}
+
+// of returns the running config with what was observed.
+func (o observed) of(active machineconfig.Config) machineconfig.Config {
+	if o.hardware != nil {
+		active = active.RunningWith(*o.hardware)
+	}
+	return active.RunningAs(o.hostname).RunningOn(o.version)
+}
+
+// observe only asks the node if a difference depends on it: the wanted config pins a hostname where the active one has
+// none, or it has a change that newer versions of Talos make without a reboot, or a selector that may select the same.
+func (d Node) observe(ctx context.Context, r Reader, host string) (seen observed, err error) {
+	if node, able := r.(hardwareReader); able && d.NeedsHardware() {
+		hw, err := node.Hardware(ctx, host)
+		if err != nil { // otherwise a plan and its rollout could disagree about what breaks (I14)
+			return seen, fmt.Errorf("evaluate the selectors of its machine config: %w", err)
+		}
+		seen.hardware = &hw
+	}
+	pins := d.Active.Hostname() == "" && d.Whole.Hostname() != "" && slices.Contains(d.Breaks(), machineconfig.BreaksHostname)
+	versioned := d.NeedsVersion()
+	node, able := r.(inspector)
+	if !able || !pins && !versioned {
+		return seen, nil
+	}
+	running := node.Inspect(ctx, host)
+	if versioned && running.Version == "" { // otherwise a plan and its rollout could disagree about the reboot (I14)
+		return seen, fmt.Errorf("read its Talos version: %w", cmp.Or(running.Err, errors.New("it reports none")))
+	}
+	if seen.version = running.Version; pins {
+		seen.hostname = strings.TrimSuffix(running.Hostname+"."+running.Domain, ".")
+	}
+	return seen, nil
+}

@@ -1,0 +1,186 @@
+package preflight
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// The codes that are about data disks.
+const (
+	CodeDisksUnread Code = "disks-unread"
+	CodeWrongDisk   Code = "wrong-disk"
+	CodeNoDataDisk  Code = "no-data-disk"
+	CodeDiskInUse   Code = "disk-in-use"
+	CodeDiskShared  Code = "disk-shared"
+	CodeDiskBusy    Code = "disk-busy"
+	CodeCephLabels  Code = "ceph-labels"
+)
+
+const wipesData = WipeData | Reinstall | removes
+
+// diskRules are the reasons to leave a data disk alone. What uses a disk only counts for WipeData, because the other actions end it.
+var diskRules = []struct {
+	actions Action
+	code    Code
+	refuses func(diskRequest) (text, hint string)
+}{
+	{wipesData, CodeWrongDisk, newContents},
+	{wipesData, CodeNoDataDisk, systemDisk},
+	{wipesData, CodeNoDataDisk, remoteDisk},
+	{wipesData, CodeNoDataDisk, unwritableDisk},
+	{WipeData, CodeDiskInUse, usedByConfig},
+	{WipeData, CodeDiskInUse, mountedDisk},
+	{WipeData, CodeDiskInUse, openDisk},
+	{wipesData, CodeDiskShared, sharedHolder},
+	{WipeData, CodeDiskBusy, busyDisk},
+	{Remove, CodeDiskBusy, busyUntilPowerOff},
+	{wipesData, CodeCephLabels, cephLabels},
+	{wipesData, CodeVolumes, userVolumesOnDisk},
+}
+
+// diskRequest is what a rule about one disk decides about.
+type diskRequest struct {
+	request
+	planned store.DataDisk
+	disk    talos.DiskUsage
+}
+
+// checkDisks returns the reasons against the wipe of the consent's data disks. Of each disk, it gives only the first that no flag lifts.
+func checkDisks(r request) (refusals []Refusal) {
+	switch {
+	case r.consent.Data.Method == "" || r.action&wipesData == 0:
+		return nil
+	case r.Running.Container:
+		return []Refusal{{CodeNoDataDisk, "it runs in a container, which sees the disks of its host", "wipe them on the host"}}
+	case r.Usage == nil, r.Volumes == nil:
+		return []Refusal{{CodeDisksUnread, "its data disks cannot be read" + when(r.UsageErr != nil, ": %v", r.UsageErr), "retry when its Talos API responds; the talosconfig needs the role os:admin"}}
+	}
+	for _, planned := range r.consent.Data.Disks {
+		disk, found := locate(r.Machine, planned)
+		if !found {
+			refusals = append(refusals, Refusal{CodeWrongDisk, planned.Name() + " is missing, or cannot be told from another disk", "check the server's disks, and review the plan again"})
+			continue
+		}
+		for _, rule := range diskRules {
+			text, hint := rule.refuses(diskRequest{r, planned, disk})
+			if text == "" || rule.actions&r.action == 0 {
+				continue
+			}
+			refusals = append(refusals, Refusal{rule.code, describeDisk(disk).Name() + " " + text, hint})
+			if slices.Contains([]Code{CodeNoDataDisk, CodeDiskInUse}, rule.code) {
+				break
+			}
+		}
+	}
+	return refusals
+}
+
+// newContents protects what was written since the plan, such as an OSD that Rook has made of an empty disk (I16). A partition
+// without a format is no such thing, because an interrupted wipe leaves those.
+func newContents(r diskRequest) (text, hint string) {
+	var added []string
+	for _, s := range r.disk.Signatures {
+		if s.Format != "" && !slices.Contains(r.planned.Contents, describeSignature(s)) {
+			added = append(added, describeSignature(s))
+		}
+	}
+	return when(added != nil, "has changed since the plan, and now has %s", strings.Join(added, "; ")), "find out what has written to it, and review the plan again"
+}
+
+func systemDisk(r diskRequest) (text, hint string) {
+	path := r.disk.Disk.DevPath
+	return when(r.disk.Disk.System || path == r.TalosDisk() || r.RunsConfig() && path == r.SystemDisk, "is the system disk"),
+		fmt.Sprintf("name another disk; to wipe this one, run provision remove %s --cluster %s", r.Node.Name, r.Node.Cluster)
+}
+
+func remoteDisk(r diskRequest) (text, hint string) {
+	return when(isRemote(r.disk.Disk), "is not a local disk, so other machines may use it"), "delete it in the storage system that provides it"
+}
+
+func unwritableDisk(r diskRequest) (text, hint string) {
+	return when(!isWritable(r.disk.Disk), "is read-only or has no medium"), "name another disk"
+}
+
+func usedByConfig(r diskRequest) (text, hint string) {
+	return when(len(r.disk.Volumes) > 0, "is used by the machine config, for %s", strings.Join(r.disk.Volumes, ", ")),
+		"delete these volumes from the config, then run provision config apply --cluster " + r.Node.Cluster
+}
+
+func mountedDisk(r diskRequest) (text, hint string) {
+	return when(len(r.disk.Mounts) > 0, "is mounted at %s", strings.Join(r.disk.Mounts, ", ")), "first stop the pods that use it"
+}
+
+func openDisk(r diskRequest) (text, hint string) {
+	return when(len(r.disk.Processes) > 0, "is held open by %s", strings.Join(r.disk.Processes, ", ")), "first stop the pods that use it; in Ceph, purge its OSD"
+}
+
+// sharedHolder keeps a wipe from destroying data on a disk that it does not name (I16).
+func sharedHolder(r diskRequest) (text, hint string) {
+	for _, h := range r.disk.Holders {
+		others := slices.DeleteFunc(slices.Clone(h.Disks), func(path string) bool {
+			return slices.ContainsFunc(r.consent.Data.Disks, func(d store.DataDisk) bool {
+				u, found := locate(r.Machine, d)
+				return found && u.Disk.DevPath == path
+			})
+		})
+		if len(others) > 0 {
+			return fmt.Sprintf("is part of the %s, together with %s", describeHolder(h), strings.Join(others, ", ")), "wipe all of these disks together, or first take this one out of the group or array"
+		}
+	}
+	return "", ""
+}
+
+// busyDisk follows BlockDeviceWipe, which opens a disk with O_EXCL (siderolabs/talos, internal/app/storaged/server.go). A reset
+// does not, but maintenance mode offers none.
+func busyDisk(r diskRequest) (text, hint string) {
+	stuck, running := stuckHolders(r.Machine, r.disk), r.System == observation.Configured
+	if hint = "add --reboot, which drains the node and wipes the disk during a reboot"; !running {
+		hint = "install the node, then wipe the disk with --reboot"
+	}
+	return when(stuck != nil && (!running || !r.consent.Data.Reboot), "is kept busy by the %s, which Talos %s cannot deactivate", strings.Join(stuck, " and the "), versionOf(r.Machine)), hint
+}
+
+// busyUntilPowerOff refuses zeroes for a disk that only the removal's reset can wipe, because that knows only the fast method.
+func busyUntilPowerOff(r diskRequest) (text, hint string) {
+	_, busy := DataWipe{Method: r.consent.Data.Method, Disks: []store.DataDisk{r.planned}}.Split(r.Machine)
+	return when(len(busy.Disks) > 0 && (busy.Method == talos.WipeZeroes || !r.RunsConfig()), "is in use for as long as this Talos runs, so the method %s cannot wipe it", busy.Method),
+		"add --to-maintenance, which wipes it after the reset"
+}
+
+// cephLabels refuses a wipe that would only hide an OSD. Talos overwrites the first label, and knows nothing of the copies that
+// BlueStore has kept at 1, 10, 100 and 1000 GiB since Ceph 19 (go-blockdevice, blkid/internal/filesystems/bluestore).
+func cephLabels(r diskRequest) (text, hint string) {
+	ceph := slices.ContainsFunc(r.disk.Signatures, func(s talos.Signature) bool { return s.Format == "bluestore" })
+	if hint = "use --method zeroes"; r.action != WipeData {
+		hint = "use --wipe-data-disks=zeroes"
+	}
+	return when(ceph && r.consent.Data.Method != talos.WipeZeroes, "has a Ceph label, whose later copies Talos' fast method leaves, so Ceph would still refuse the disk"), hint
+}
+
+func userVolumesOnDisk(r diskRequest) (text, hint string) {
+	var names []string
+	for _, v := range on(r.Volumes, r.disk.Disk.DevPath) {
+		if v.Kind == talos.UserVolume && !r.accepts(nameOf(v)) {
+			names = append(names, nameOf(v))
+		}
+	}
+	return when(names != nil, "has these user volumes: %s", strings.Join(names, ", ")), acceptVolumesHint(slices.Concat(names, r.consent.Volumes, UserVolumesOn(r.Machine, r.consent.Data.Disks)))
+}
+
+// UserVolumesOn returns the names of the user volumes on some disks.
+func UserVolumesOn(m *observation.Machine, disks []store.DataDisk) (names []string) {
+	for _, d := range disks {
+		u, found := locate(m, d)
+		for _, v := range on(m.Volumes, u.Disk.DevPath) {
+			if found && v.Kind == talos.UserVolume {
+				names = append(names, nameOf(v))
+			}
+		}
+	}
+	return names
+}

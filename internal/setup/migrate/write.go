@@ -1,0 +1,225 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/pmezard/go-difflib/difflib"
+
+	"github.com/talos-provision/provision/internal/config/canonical"
+	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/setup/journal"
+	"github.com/talos-provision/provision/internal/setup/sops"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/discovery"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// The values of File.Action and File.Protection.
+const (
+	Create = "create"
+	Change = "change"
+	Remove = "remove"
+
+	Encrypted = "sops"
+	Ignored   = "gitignore"
+)
+
+// File is a file that a migration writes or removes.
+type File struct {
+	Path   string `json:"path"`
+	Action string `json:"action"`
+	// Protection is set for a file with secrets. Then only the Kinds of its documents are shown, instead of a Diff.
+	Protection string   `json:"protection,omitempty"`
+	Kinds      []string `json:"kinds,omitempty"`
+	Diff       string   `json:"diff,omitempty"`
+
+	before, after []byte // as they are stored
+}
+
+func (a *attempt) plan(ctx context.Context) (*Plan, error) {
+	p := &Plan{Cluster: a.Cluster, VersionContract: Contract, Nodes: len(a.nodes), Files: []File{}, Defaults: a.defaults, result: a}
+	for _, path := range slices.Sorted(maps.Keys(a.added)) {
+		f := a.added[path]
+		if err := p.addFile(ctx, File{Path: path, Action: Create}, f.from, "", string(f.Text)); err != nil {
+			return nil, err
+		}
+	}
+	for _, f := range a.files {
+		if err := p.addRewritten(ctx, f); err != nil {
+			return nil, err
+		}
+	}
+	changes, err := a.inventoryChanges()
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range changes { // they come last, so that the inventory never names a missing file
+		f := File{Path: shown(filepath.Join(a.Inventory, c.File)), Action: Change, before: c.Before, after: c.After}
+		if f.Diff = unified(f.Path, string(input.Editable(c.Before)), string(c.After), 0); c.IsNew() { // other lines may have a BMC's password
+			f.Action = Create
+		}
+		p.Files = append(p.Files, f)
+	}
+	p.describe()
+	return p, nil
+}
+
+func (p *Plan) describe() {
+	a := p.result
+	diffs := make([]string, 0, len(p.Files))
+	for _, f := range p.Files {
+		diffs = append(diffs, f.Diff)
+	}
+	for i, diff := range strings.Split(a.hideSecrets(strings.Join(diffs, "\x00")), "\x00")[:len(diffs)] {
+		p.Files[i].Diff = diff
+	}
+	for _, section := range slices.Sorted(maps.Keys(a.kept)) {
+		p.Kept = append(p.Kept, Kept{section, a.kept[section]})
+	}
+	for _, o := range a.outcomes {
+		p.Inherent = append(p.Inherent, o.inherent...)
+	}
+	slices.Sort(p.Inherent)
+	p.Inherent, p.Notes = slices.Compact(p.Inherent), a.optionalReplacements()
+	if names := namesOf(a.nodes, func(n *node) bool { return n.pasted }); names != "" {
+		p.Notes = append(p.Notes, "Patches of "+names+" already have documents that the old contract rejects. They were taken for the keys that they replace, "+
+			"so only `provision config diff` shows whether they have the running values.")
+	}
+	if slices.ContainsFunc(p.Files, func(f File) bool { return f.Protection == Ignored }) {
+		p.Notes = append(p.Notes, "Git ignores some of the files. Copy them to each host that has the old ones, together with the commit.")
+	}
+}
+
+func (p *Plan) addRewritten(ctx context.Context, f *file) error {
+	change, text := File{Path: f.path(), Action: Change, before: f.stored}, p.result.textOf(f)
+	switch {
+	case text == string(f.Text):
+		return nil
+	case strings.TrimSpace(text) == "" && p.result.isDispensable(f):
+		change.Action = Remove
+	case strings.TrimSpace(text) == "" || f.Protected && len(kindsOf(text)) == 0 && input.Encrypted(f.stored):
+		text, f = "# `provision config migrate` has left nothing in this patch.\n", &file{Patch: machineconfig.Patch{Text: f.Text, Protected: f.Protected}}
+	}
+	return p.addFile(ctx, change, f, string(f.Text), text)
+}
+
+// isDispensable reports whether the inventory can do without a file, and whether its folder would survive a commit.
+func (a *attempt) isDispensable(f *file) bool {
+	info, err := os.Lstat(f.path())
+	if err != nil || !info.Mode().IsRegular() || machineconfig.GitIgnores(f.path()) {
+		return false
+	}
+	return !slices.ContainsFunc(f.readers, func(n *node) bool {
+		return slices.ContainsFunc(n.slots, func(s *slot) bool {
+			stays := slices.ContainsFunc(s.files, func(other *file) bool { return strings.TrimSpace(a.textOf(other)) != "" }) ||
+				slices.ContainsFunc(slices.Collect(maps.Keys(a.added)), func(path string) bool { return filepath.Dir(path) == s.folder })
+			return slices.Contains(s.files, f) && (s.folder == "" || !stays && !strings.Contains(s.reference.Written, "{{"))
+		})
+	})
+}
+
+// addFile adds a patch that is protected like another file, which may be nil.
+func (p *Plan) addFile(ctx context.Context, f File, like *file, before, after string) (err error) {
+	f.Path, f.after = shown(f.Path), []byte(after)
+	switch {
+	case like != nil && input.Encrypted(like.stored):
+		if f.Protection, f.Kinds = Encrypted, kindsOf(after); f.Action != Remove {
+			if f.after, err = sops.EncryptLike(ctx, like.stored, f.after); err != nil {
+				return refuse("%s cannot be encrypted: %v", f.Path, err)
+			}
+		}
+	case like != nil && like.Protected && like.stored == nil: // only a comment is left of it
+	case like != nil && like.Protected:
+		f.Protection, f.Kinds = Ignored, kindsOf(after)
+	default:
+		f.Diff = unified(f.Path, before, after, 3)
+	}
+	if f.Protection != Encrypted && bytes.Contains(f.before, []byte("\r\n")) {
+		f.after = bytes.ReplaceAll(f.after, []byte("\n"), []byte("\r\n"))
+	}
+	p.Files = append(p.Files, f)
+	return nil
+}
+
+func kindsOf(text string) (kinds []string) {
+	if len(legacyRoots([]byte(text))) > 0 {
+		kinds = []string{canonical.Legacy}
+	}
+	for _, line := range kindLine.FindAllString(text, -1) {
+		if kind := strings.TrimPrefix(line, "kind: "); !slices.Contains(kinds, kind) {
+			kinds = append(kinds, kind)
+		}
+	}
+	return kinds
+}
+
+func unified(path, before, after string, surrounding int) string {
+	linesOf := func(text string) (name string, lines []string) {
+		if text == "" {
+			return os.DevNull, nil
+		}
+		return path, difflib.SplitLines(strings.TrimSuffix(text, "\n"))
+	}
+	diff := difflib.UnifiedDiff{Context: surrounding}
+	diff.FromFile, diff.A = linesOf(before)
+	diff.ToFile, diff.B = linesOf(after)
+	text, _ := difflib.GetUnifiedDiffString(diff) // it writes to memory
+	return text
+}
+
+// Write writes all files or none. It takes them back unless they give the configs that were compared.
+func (p *Plan) Write(ctx context.Context) error {
+	return journal.Run(func(j *journal.Journal) error {
+		for _, f := range p.Files {
+			if err := f.write(j); err != nil {
+				return err
+			}
+		}
+		return p.result.verify(ctx)
+	})
+}
+
+func (f File) write(j *journal.Journal) error {
+	switch f.Action {
+	case Remove:
+		return j.Remove(f.Path, f.before)
+	case Change:
+		return j.Change("", discovery.Change{File: f.Path, Before: f.before, After: f.after})
+	}
+	if f.Protection == Ignored {
+		if err := j.Ignore(filepath.Dir(f.Path), filepath.Base(f.Path)); err != nil {
+			return err
+		}
+	}
+	return j.Create(f.Path, f.after, f.Protection != "")
+}
+
+// verify reads the written files as every other command does.
+func (a *attempt) verify(ctx context.Context) error {
+	tree, _, err := inventory.Load(a.Inventory)
+	if err != nil {
+		return err
+	}
+	written := map[string]inventory.Node{}
+	for _, n := range tree.Nodes {
+		written[n.ID()] = n
+	}
+	return a.forEach(ctx, a.nodes, func(i int, n *node) error {
+		config, _, err := a.source.Read(written[n.ID()])
+		if err != nil || config.Digest() == a.outcomes[i].config.Digest() {
+			return err
+		}
+		form, err := canonical.Of(config.Data(), canonical.Hardware{})
+		if changes := canonical.Diff(a.outcomes[i].form, form); err == nil && len(changes) > 0 {
+			return fmt.Errorf("the written files would change %s of %s: run the command again if a patch has changed meanwhile", a.nameOf(changes[0]), n.ID())
+		}
+		return err
+	})
+}
