@@ -116,7 +116,7 @@ chaos: ## Kill controllers of 300 nodes with all faults, 20 times for each of SE
 	$(STATIC) CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos
 	$(STATIC) CHAOS_SEEDS=all MODEL_SEEDS=2000 go test -count=1 -timeout 180m -run 'TestNeverLosesQuorum|TestI17' ./provisioner/upgrade
 	$(STATIC) PREFLIGHT=all go test -count=1 -timeout 60m ./internal/safety/preflight
-	$(STATIC) MODEL_SEEDS=2000 go test -count=1 -timeout 60m -run TestModel ./provisioner
+	$(STATIC) MODEL_SEEDS=2000 go test -count=1 -timeout 60m -run TestModel ./provisioner/install
 	$(STATIC) WORLD_SEEDS='$(or $(WORLDS),1-100)' go test -count=1 -timeout 120m -parallel 4 -v -run TestWorlds ./e2e/chaos
 
 # Needs root. Under TCG each boot takes minutes: E2E_ACCEL=kvm where KVM works.
@@ -174,7 +174,7 @@ bench-cluster: deps ## Upgrade Kubernetes and rotate CAs on real Talos, with tal
 	$(STATIC) E2E=required go test -vet=off -timeout 180m -v -run '^$$' -bench 'KubernetesUpgrade|Rotation' -benchtime 1x $(BENCHFLAGS) ./e2e/cluster
 
 bench-fleet: ## Measure the time to Ready of emulated fleets, and what a run costs the controller
-	cd provisioner && go test -run TestPrintTimeToReady -bench-fleet
+	cd provisioner/install && go test -run TestPrintTimeToReady -bench-fleet
 	go run ./e2e/bench/fleet $(BENCHFLAGS)
 
 fuzz: ## Fuzz every parser for FUZZTIME (30s) each

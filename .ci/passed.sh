@@ -7,7 +7,7 @@ PASSED=${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/passed
 # These are pathspecs of git.
 COMMON_INPUTS=(.ci Makefile go.mod go.sum)
 FIRMWARE_INPUTS=(
-  bmc pxe inventory/identity inventory/render ':(glob)provisioner/*.go' provisioner/host
+  bmc pxe inventory/identity inventory/render provisioner/install provisioner/host
   ':(glob)e2e/*' e2e/qemu e2e/bench/bootserver e2e/internal/lab
 )
 RELEASE_INPUTS=(

@@ -10,8 +10,8 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/outofband"
@@ -37,7 +37,7 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	o := outofband.Options{
 		Inventory: nodes, Configs: machineconfig.Source{Inventory: s.config.Inventory}, Known: s.knownMachines, BMCs: c.bmcs, Password: c.password, Log: s.log,
 		Outlets:   s.config.PowerDrivers.Open(),
-		Power:     provisioner.Power{Parallel: s.config.Power.Parallel, Window: s.config.Power.Window},
+		Power:     install.Power{Parallel: s.config.Power.Parallel, Window: s.config.Power.Window},
 		Meanwhile: func(work func()) { c.meanwhile(func() string { return waitingText(r.Waiting()) }, work) },
 	}
 	switch asked := len(r.ToConfirm()); {

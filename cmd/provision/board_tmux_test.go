@@ -312,7 +312,7 @@ func TestARunOutlivesItsTerminal(t *testing.T) {
 func TestWithoutAnAbleTerminalThereAreLines(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 1})
-	if r, _ := install(t, f); r.status != exitDone {
+	if r, _ := installDemo(t, f); r.status != exitDone {
 		t.Fatalf("status %d: %s", r.status, r.err)
 	}
 	w := openWindow(t, "screen-256color", 100, 24)

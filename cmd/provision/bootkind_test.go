@@ -11,7 +11,7 @@ import (
 func TestNodesThatBootByUEFIHTTPAreInstalled(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 2, Adjust: func(m *fleet.Machine) { m.BootKind = "uefi-http" }})
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	for _, m := range f.Machines() {
 		boots := m.Boots()
 		if e := last[m.Name]; r.status != exitDone || e.State != "Maintenance" || len(boots) != 1 || boots[0].Target != "UefiHttp" {
@@ -25,7 +25,7 @@ func TestNodesThatBootByUEFIHTTPAreInstalled(t *testing.T) {
 func TestNodesThatBootFromVirtualMediaAreInstalledAndTheMediumIsEjected(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 2, Adjust: func(m *fleet.Machine) { m.BootKind = "virtual-media" }})
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	for _, m := range f.Machines() {
 		boots := m.Boots()
 		if e := last[m.Name]; r.status != exitDone || e.State != "Maintenance" || len(boots) != 1 || boots[0].Version != "v1.13.9" {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -62,7 +62,7 @@ func (a *app) clusterBootstrap(ctx context.Context, steps []string) error {
 		if len(plan.Nodes) > 0 { // it has ignored the field, and planned an installation
 			return &statusError{exitFailed, "the daemon is too old for bootstrap steps: upgrade it"}
 		}
-		ends := a.flags.dryRun || planStatus(plan) != nil || len(stepLines(plan, provisioner.StepRun)) == 0
+		ends := a.flags.dryRun || planStatus(plan) != nil || len(stepLines(plan, install.StepRun)) == 0
 		if s.asJSON && ends {
 			return cmp.Or(s.printJSON(plan), planStatus(plan))
 		}
@@ -80,7 +80,7 @@ func (a *app) clusterBootstrap(ctx context.Context, steps []string) error {
 	})
 }
 
-func (s *session) stepsTable(plan provisioner.Plan) error {
+func (s *session) stepsTable(plan install.Plan) error {
 	rows := make([][]string, 0, len(plan.Bootstrap))
 	for _, step := range plan.Bootstrap {
 		rows = append(rows, []string{step.Name, string(step.Action), step.Does, step.Reason})
@@ -115,11 +115,11 @@ func (s *session) runSteps(ctx context.Context, d client, request web.RunRequest
 // checkStepFiles returns the errors in the files of bootstrap steps. Their programs are left to the plan that needs them, so
 // that a chart repository that is down keeps no commit from a daemon.
 func checkStepFiles(folder string, nodes []inventory.Node) inventory.Findings {
-	return slices.DeleteFunc(provisioner.CheckBootstrap(context.Background(), folder, nodes, true), func(f inventory.Finding) bool { return f.Severity != inventory.Error })
+	return slices.DeleteFunc(install.CheckBootstrap(context.Background(), folder, nodes, true), func(f inventory.Finding) bool { return f.Severity != inventory.Error })
 }
 
 // stepLines describes the bootstrap steps with one of some actions.
-func stepLines(p provisioner.Plan, actions ...provisioner.StepAction) (lines []string) {
+func stepLines(p install.Plan, actions ...install.StepAction) (lines []string) {
 	for _, step := range p.Bootstrap {
 		if slices.Contains(actions, step.Action) {
 			lines = append(lines, fmt.Sprintf("%s: %s (%s)", step.Name, step.Does, step.Reason))
@@ -129,10 +129,10 @@ func stepLines(p provisioner.Plan, actions ...provisioner.StepAction) (lines []s
 }
 
 // stepRisks are the parts of a plan about its bootstrap steps.
-func stepRisks(p provisioner.Plan) []risk {
+func stepRisks(p install.Plan) []risk {
 	return []risk{
-		{"These bootstrap steps WILL RUN in this order, as cluster-admin", stepLines(p, provisioner.StepRun)},
-		{"These bootstrap steps CANNOT RUN", stepLines(p, provisioner.StepFail)},
-		{"These bootstrap steps are left to `provision cluster bootstrap " + p.Cluster + "`", stepLines(p, provisioner.StepSkip)},
+		{"These bootstrap steps WILL RUN in this order, as cluster-admin", stepLines(p, install.StepRun)},
+		{"These bootstrap steps CANNOT RUN", stepLines(p, install.StepFail)},
+		{"These bootstrap steps are left to `provision cluster bootstrap " + p.Cluster + "`", stepLines(p, install.StepSkip)},
 	}
 }

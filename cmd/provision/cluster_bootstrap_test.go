@@ -16,7 +16,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -159,15 +159,15 @@ func (s *stepsSite) followGit() {
 	d = startDaemon(t, s.Fleet)
 	d.until("the end of the run", func() bool { return !d.runs()[0].Finished.IsZero() })
 	s.wantRuns(before + 2)
-	var plan provisioner.Plan
+	var plan install.Plan
 	err = json.Unmarshal([]byte(s.command(exitDone, "cluster", "bootstrap", "prod", "-o", "json").out), &plan)
-	if err != nil || len(plan.Bootstrap) != 2 || plan.Bootstrap[1].Action != provisioner.StepDone {
+	if err != nil || len(plan.Bootstrap) != 2 || plan.Bootstrap[1].Action != install.StepDone {
 		t.Errorf("the status is %+v, %v", plan.Bootstrap, err)
 	}
 	s.retireChart(r.dir)
 	d.afterEdit(func() { r.commit("hand the CNI over to Flux", false) })
 	err = json.Unmarshal([]byte(s.command(exitDone, "cluster", "bootstrap", "prod", "-o", "json").out), &plan)
-	if err != nil || len(plan.Bootstrap) != 1 || plan.Bootstrap[0].Action != provisioner.StepDone {
+	if err != nil || len(plan.Bootstrap) != 1 || plan.Bootstrap[0].Action != install.StepDone {
 		t.Errorf("after a step was retired, the status is %+v, %v", plan.Bootstrap, err)
 	}
 	if _, err := s.Kubernetes("prod").Client.AppsV1().DaemonSets("kube-system").Get(t.Context(), "cni", metav1.GetOptions{}); err != nil {

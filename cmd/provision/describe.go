@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -152,7 +152,7 @@ func printDetail(w io.Writer, d web.NodeDetail) error {
 			say(w, "  %s\n", line)
 		}
 	}
-	if r := d.Record; r != nil && (r.Error != "" || r.Hint != "") && r.Cause != string(provisioner.CauseStaleEtcd) {
+	if r := d.Record; r != nil && (r.Error != "" || r.Hint != "") && r.Cause != string(install.CauseStaleEtcd) {
 		if d.StaleEtcd != nil {
 			r.Hint = "" // that of an earlier job may advise a power-on
 		}

@@ -34,7 +34,7 @@ func describedHardware(t *testing.T, f *fleet.Fleet) *store.Hardware {
 func TestDescribeShowsTheHardwareThatAnyRunSaw(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 1, Adjust: twoDisks})
-	install(t, f)
+	installDemo(t, f)
 	want := describedHardware(t, f)
 	if len(want.Disks) != 2 || want.Disks[1].Size != 960e9 || len(want.Cards) == 0 || !want.Cards[0].Carrier {
 		t.Fatalf("the hardware is %+v", want)
@@ -42,9 +42,9 @@ func TestDescribeShowsTheHardwareThatAnyRunSaw(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(folderOf(f), "state")); err != nil {
 		t.Fatal(err)
 	}
-	install(t, f) // It finds the node in maintenance.
+	installDemo(t, f) // It finds the node in maintenance.
 	holdNode(t, f, "node-01", "a fan is loud")
-	install(t, f) // It leaves the node alone.
+	installDemo(t, f) // It leaves the node alone.
 	startDaemon(t, f)
 	if diff := cmp.Diff(want, describedHardware(t, f)); diff != "" {
 		t.Errorf("the hardware after two more runs (-want +got):\n%s", diff)

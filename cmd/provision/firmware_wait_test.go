@@ -26,7 +26,7 @@ func TestOnlyARunSwitchesAServerOffToArmIt(t *testing.T) {
 
 	edit(t, f, "provision.yaml", "bootTimeout: 2m", "bootTimeout: 2s")
 	edit(t, f, "provision.yaml", "attempts: 2", "attempts: 1")
-	_, last := install(t, f)
+	_, last := installDemo(t, f)
 	if boots := m.Boots(); !slices.Equal(m.BMC().Resets(), []string{"ForceOff", "On"}) || boots[len(boots)-1].Target != "Pxe" {
 		t.Errorf("a run: resets %v, boots %+v", m.BMC().Resets(), boots)
 	}

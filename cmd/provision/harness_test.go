@@ -104,9 +104,9 @@ func watchForks(t *testing.T) (wait func()) {
 	}
 }
 
-// install runs `provision --cluster demo --yes -o json` on a fleet. It returns the result and the
+// installDemo runs `provision --cluster demo --yes -o json` on a fleet. It returns the result and the
 // last event of each node.
-func install(t *testing.T, f *fleet.Fleet) (result, map[string]store.Event) {
+func installDemo(t *testing.T, f *fleet.Fleet) (result, map[string]store.Event) {
 	t.Helper()
 	r := provision(t, "--config", f.ConfigFile(), "--cluster", "demo", "--yes", "-o", "json")
 	return r, lastEvents(t, r.out)

@@ -61,7 +61,7 @@ func TestI11TheStatusShowsWhoHoldsANode(t *testing.T) {
 func TestI11WatchShowsWhoHoldsANode(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 2, PerChassis: 1})
-	if r, _ := install(t, f); r.status != exitDone {
+	if r, _ := installDemo(t, f); r.status != exitDone {
 		t.Fatalf("status %d\n%s", r.status, r.err)
 	}
 	startDaemon(t, f)

@@ -6,9 +6,9 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/host"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/metrics"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/pxe"
@@ -18,7 +18,7 @@ import (
 // hostOptions returns the options of this host, which follow from provision.yaml.
 func (s *session) hostOptions(state *store.Store) (host.Options, error) {
 	c := &s.config
-	delivery, err := provisioner.ParseDelivery(c.Talos.Delivery)
+	delivery, err := install.ParseDelivery(c.Talos.Delivery)
 	if err != nil {
 		return host.Options{}, usageError("%v", err)
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/setup/layout"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/discovery"
+	"github.com/talos-provision/provision/provisioner/install"
 )
 
 // completion is the part of `inventory discover` that makes new nodes like their siblings.
@@ -58,7 +58,7 @@ func (c *completion) prepare(ctx context.Context, s *session, changed func(flag 
 		return usageError("address range %s: %v", text, err)
 	}
 	c.drives = &sync.Map{}
-	c.wanted = layout.Completion{Role: c.role, Pool: pool, Site: site, Unchecked: s.config.Talos.Delivery == string(provisioner.DeliverByURL)}
+	c.wanted = layout.Completion{Role: c.role, Pool: pool, Site: site, Unchecked: s.config.Talos.Delivery == string(install.DeliverByURL)}
 	return nil
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
 
@@ -94,7 +94,7 @@ func (a *app) inventoryValidate(ctx context.Context, f validateFlags) error {
 	}
 	findings = findings.With(configFindings).With(custom.CheckJobs(c.Inventory, tree.Nodes)).With(a.checkRanges(c, tree.Nodes))
 	stepFindings, err := heard(a, func() inventory.Findings {
-		return provisioner.CheckBootstrap(ctx, c.Inventory, tree.Nodes, a.flags.noExec)
+		return install.CheckBootstrap(ctx, c.Inventory, tree.Nodes, a.flags.noExec)
 	})
 	if err != nil {
 		return err

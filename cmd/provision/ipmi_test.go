@@ -32,7 +32,7 @@ func byIPMI(t *testing.T, adjust ...func(*fleet.Machine)) func(*fleet.Machine) {
 func TestBoardsOfOneChassisAreInstalledByIPMI(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 2, TimeScale: 0.01, Adjust: byIPMI(t)})
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	r.says(t, exitDone)
 	for _, m := range f.Machines() {
 		if boots := m.Boots(); last[m.Name].State != "Maintenance" || len(boots) != 1 || !strings.Contains(boots[0].Cmdline, m.IP.String()+":") {
@@ -86,7 +86,7 @@ func TestThePrivilegeLevelReachesTheBMC(t *testing.T) {
 	file := filepath.Join(folderOf(f), "nodes/demo/node-01.yaml")
 	address := regexp.MustCompile(`ipmi://[\d.:]+`).FindString(textOf(t, file))
 	edit(t, f, "nodes/_defaults.yaml", "bmc:\n", "bmc:\n  ipmiPrivilege: administrator\n")
-	r, _ := install(t, f)
+	r, _ := installDemo(t, f)
 	r.says(t, exitDone)
 	provision(t, onFleet(f, "node-01", "info")...).says(t, exitDone)
 	console := []string{"console", "node-01", "--config", f.ConfigFile(), "--cluster", "demo"}
@@ -126,7 +126,7 @@ func TestAFailedBootShowsTheLastLinesOfTheConsole(t *testing.T) {
 		}
 	}()
 	edit(t, f, "provision.yaml", "bootTimeout: 2m", "bootTimeout: 2s")
-	r, _ := install(t, f)
+	r, _ := installDemo(t, f)
 	r.says(t, exitFailed)
 	described := provision(t, "describe", "node-01", "--config", f.ConfigFile())
 	if want := "\n  Command line: talos.config=[redacted] quiet\n  PXE-E61: Media test failure\n"; !strings.Contains(described.out, want) {

@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 )
 
 // These tests repeat problems that others have reported about network boot and installs. Each test
@@ -41,8 +41,8 @@ func TestIssue6696AnInstallationOnTheDiskIsFoundAndKept(t *testing.T) {
 				t.Fatal(err)
 			}
 			r, last := provisionCluster(t, f, "prod")
-			if e := last["node-01"]; r.status != exitFailed || e.Message != string(provisioner.CauseConfigured) || !strings.Contains(e.Hint, "--reinstall") {
-				t.Errorf("status %d, last event %+v; want %q", r.status, e, provisioner.CauseConfigured)
+			if e := last["node-01"]; r.status != exitFailed || e.Message != string(install.CauseConfigured) || !strings.Contains(e.Hint, "--reinstall") {
+				t.Errorf("status %d, last event %+v; want %q", r.status, e, install.CauseConfigured)
 			}
 			if diff := cmp.Diff(before, m.Disk.State()); diff != "" {
 				t.Errorf("the disk (-before +after):\n%s", diff)
@@ -100,8 +100,8 @@ func TestIssue41AServedImageIsNoBootedMachine(t *testing.T) {
 	edit(t, f, "provision.yaml", "attempts: 2", "attempts: 1")
 	r, last := provisionCluster(t, f, "prod")
 	e := last["node-01"]
-	if r.status != exitFailed || e.Message != string(provisioner.CauseKernelNeverCameUp) || strings.Contains(r.out, `"Maintenance"`) {
-		t.Errorf("status %d, last event %+v; want %q", r.status, e, provisioner.CauseKernelNeverCameUp)
+	if r.status != exitFailed || e.Message != string(install.CauseKernelNeverCameUp) || strings.Contains(r.out, `"Maintenance"`) {
+		t.Errorf("status %d, last event %+v; want %q", r.status, e, install.CauseKernelNeverCameUp)
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -223,8 +223,8 @@ func (s *jobSite) refusesOtherJobs(kind, id string) {
 	}
 	if kind == "reboot" {
 		r := s.provision("install", "--cluster", "prod", "--node", "node-04", "--reinstall", "node-04", "--no-drain", "--dry-run", "-o", "json")
-		var plan provisioner.Plan
-		if err := json.Unmarshal([]byte(r.out), &plan); err != nil || r.status != exitRefused || plan.Nodes[0].Cause != provisioner.CauseBusy {
+		var plan install.Plan
+		if err := json.Unmarshal([]byte(r.out), &plan); err != nil || r.status != exitRefused || plan.Nodes[0].Cause != install.CauseBusy {
 			s.t.Errorf("the plan of an installation: %+v, %v", r, err)
 		}
 		s.provision("reboot", "--cluster", "prod", "--yes").says(s.t, exitRefused, "(busy)", id, "provision stop --cluster prod")

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/util/wording"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -105,7 +105,7 @@ func (s *session) printPlan(p wholePlan) error {
 	return err
 }
 
-func (a *app) planTable(p provisioner.Plan) error {
+func (a *app) planTable(p install.Plan) error {
 	if p.Resumes != "" {
 		say(a.out, "Run %s of %s is unfinished and will be resumed.\n\n", p.Resumes, p.Cluster)
 	}
@@ -120,8 +120,8 @@ func (a *app) planTable(p provisioner.Plan) error {
 	printRisks(a.out, p)
 	printTroubles(a.out, troublesOf(p.Nodes))
 	_, err := fmt.Fprintf(a.out, "\n%d to install, %d to resume, %d done, %d skipped, %d held for safety, %d blocked\n",
-		p.Count(provisioner.ActionInstall, provisioner.ActionConfigure), p.Count(provisioner.ActionResume, provisioner.ActionFollow), p.Count(provisioner.ActionDone),
-		p.Count(provisioner.ActionSkip), p.Count(provisioner.ActionHold), p.Count(provisioner.ActionFail))
+		p.Count(install.ActionInstall, install.ActionConfigure), p.Count(install.ActionResume, install.ActionFollow), p.Count(install.ActionDone),
+		p.Count(install.ActionSkip), p.Count(install.ActionHold), p.Count(install.ActionFail))
 	return err
 }
 
@@ -130,7 +130,7 @@ func (a *app) planTable(p provisioner.Plan) error {
 type network struct{ port, timeServer string }
 
 // networkOf returns the network of a node. It is empty if the kernel arguments set none.
-func networkOf(n provisioner.PlanNode) (is network) {
+func networkOf(n install.PlanNode) (is network) {
 	for arg := range strings.FieldsSeq(n.KernelArgs) {
 		// ip=ADDRESS:SERVER:GATEWAY:NETMASK:HOSTNAME:PORT:AUTOCONF:DNS0:DNS1:NTP
 		if fields := strings.Split(arg, ":"); strings.HasPrefix(arg, "ip=") && len(fields) > 5 && !strings.Contains(arg, "[") { // IPv6 addresses contain colons, so the fields cannot be told apart
@@ -144,11 +144,11 @@ func networkOf(n provisioner.PlanNode) (is network) {
 }
 
 // printNetworks prints the port and the time server of the machines that will be installed.
-func printNetworks(w io.Writer, p provisioner.Plan) {
-	installed := slices.DeleteFunc(slices.Clone(p.Nodes), func(n provisioner.PlanNode) bool {
-		return n.Action != provisioner.ActionInstall || networkOf(n) == network{}
+func printNetworks(w io.Writer, p install.Plan) {
+	installed := slices.DeleteFunc(slices.Clone(p.Nodes), func(n install.PlanNode) bool {
+		return n.Action != install.ActionInstall || networkOf(n) == network{}
 	})
-	for i, g := range grouped(installed, networkOf, func(n provisioner.PlanNode) string { return n.Node }) {
+	for i, g := range grouped(installed, networkOf, func(n install.PlanNode) string { return n.Node }) {
 		if i == 0 {
 			say(w, "\n")
 		}
@@ -157,10 +157,10 @@ func printNetworks(w io.Writer, p provisioner.Plan) {
 }
 
 // troublesOf returns what prevents nodes from being installed.
-func troublesOf(nodes []provisioner.PlanNode) []trouble {
+func troublesOf(nodes []install.PlanNode) []trouble {
 	var all, stale []trouble // each stale node keeps its own command
 	for _, n := range nodes {
-		if n.Cause == provisioner.CauseStaleEtcd {
+		if n.Cause == install.CauseStaleEtcd {
 			stale = append(stale, trouble{[]string{n.Node}, n.Reason, n.Hint})
 		} else if n.Hint != "" {
 			all = append(all, trouble{[]string{n.Node}, n.Reason, n.Hint})
@@ -171,7 +171,7 @@ func troublesOf(nodes []provisioner.PlanNode) []trouble {
 
 // why returns the reason for a node's action, short enough for the table. The full text of a problem is
 // printed below the table.
-func why(n provisioner.PlanNode) string {
+func why(n install.PlanNode) string {
 	switch {
 	case n.Cause == "":
 		return n.Reason // it already says what the machine was
@@ -183,11 +183,11 @@ func why(n provisioner.PlanNode) string {
 
 // planStatus returns an error with the exit status of a plan. It is the status of a run that does
 // everything that the plan allows.
-func planStatus(p provisioner.Plan) error {
+func planStatus(p install.Plan) error {
 	switch {
-	case p.Count(provisioner.ActionFail) > 0, len(stepLines(p, provisioner.StepFail)) > 0:
+	case p.Count(install.ActionFail) > 0, len(stepLines(p, install.StepFail)) > 0:
 		return &statusError{status: exitFailed}
-	case p.Count(provisioner.ActionHold) > 0:
+	case p.Count(install.ActionHold) > 0:
 		return &statusError{status: exitRefused}
 	}
 	return nil

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -37,13 +37,13 @@ func (s *session) reportCommit(ctx context.Context, d client, commit string) err
 	if err != nil {
 		return err
 	}
-	whole, err := s.compare(ctx, d, provisioner.Plan{Cluster: answer.Cluster, Nodes: []provisioner.PlanNode{}}) // without nodes, it only says what blocks the cluster
+	whole, err := s.compare(ctx, d, install.Plan{Cluster: answer.Cluster, Nodes: []install.PlanNode{}}) // without nodes, it only says what blocks the cluster
 	if err != nil {
 		return err
 	}
 	for _, name := range answer.Install {
-		whole.Nodes = append(whole.Nodes, provisioner.PlanNode{
-			Cluster: answer.Cluster, Node: name, Action: provisioner.ActionInstall, Reason: "marked install: true, and not known to be installed; its BMC was not asked",
+		whole.Nodes = append(whole.Nodes, install.PlanNode{
+			Cluster: answer.Cluster, Node: name, Action: install.ActionInstall, Reason: "marked install: true, and not known to be installed; its BMC was not asked",
 		})
 	}
 	whole.Rollouts, whole.Deleted, whole.Uncompared = answer.Rollouts, answer.Deleted, append(whole.Uncompared, answer.Unknown...)

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // wholePlan is what `provision plan` shows: the installations, and how the running nodes differ.
 type wholePlan struct {
-	provisioner.Plan
+	install.Plan
 	// Condition is nil if there is no daemon, and the state has nothing to say.
 	Condition *web.Condition `json:"condition,omitempty"`
 	// Restore blocks the cluster.
@@ -45,14 +45,14 @@ type wholePlan struct {
 
 // compare adds the suspensions of the cluster and the differences of its running nodes to a plan. A failure does not
 // spoil the plan, and stands in it.
-func (s *session) compare(ctx context.Context, d client, p provisioner.Plan) (wholePlan, error) {
+func (s *session) compare(ctx context.Context, d client, p install.Plan) (wholePlan, error) {
 	whole := wholePlan{Plan: p, Unlisted: s.findUnlisted()}
 	var err error
 	if whole.Suspensions, err = d.suspensions(ctx, p.Cluster); err != nil {
 		whole.Uncompared = []string{"cannot tell whether the cluster is suspended: " + err.Error()}
 	}
 	comparer, able := d.Client.(web.Comparer)
-	if !able || p.Count(provisioner.ActionInstall, provisioner.ActionFail) == len(p.Nodes) {
+	if !able || p.Count(install.ActionInstall, install.ActionFail) == len(p.Nodes) {
 		return whole, nil
 	}
 	var c web.Comparison
@@ -65,7 +65,7 @@ func (s *session) compare(ctx context.Context, d client, p provisioner.Plan) (wh
 		whole.Unmanaged = c.Unmanaged
 	}
 	selected := func(name string) bool {
-		return slices.ContainsFunc(p.Nodes, func(n provisioner.PlanNode) bool { return n.Node == name })
+		return slices.ContainsFunc(p.Nodes, func(n install.PlanNode) bool { return n.Node == name })
 	}
 	whole.Pending = slices.DeleteFunc(slices.Clone(c.Pending), func(n web.PendingNode) bool { return !selected(n.Node) })
 	for _, r := range c.Rollouts {

@@ -8,7 +8,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -30,8 +30,8 @@ func rolloutHeading(p wholePlan, r web.Rollout) string {
 }
 
 // uncomparedNodes says which secrets the nodes of a plan lack.
-func uncomparedNodes(p provisioner.Plan) []string {
-	return byNodes(p, func(n provisioner.PlanNode) []string {
+func uncomparedNodes(p install.Plan) []string {
+	return byNodes(p, func(n install.PlanNode) []string {
 		return slices.DeleteFunc([]string{n.Uncompared}, func(why string) bool { return why == "" })
 	})
 }
@@ -50,19 +50,19 @@ func planSummary(p wholePlan) string {
 		}
 		reboots, minutes, blocked = reboots+r.Reboots, minutes+r.EstimatedMinutes, blocked+min(len(r.Obstacles), 1)
 	}
-	nodes := func(holds func(provisioner.PlanNode) bool) int {
-		return len(slices.DeleteFunc(slices.Clone(p.Nodes), func(n provisioner.PlanNode) bool { return !holds(n) }))
+	nodes := func(holds func(install.PlanNode) bool) int {
+		return len(slices.DeleteFunc(slices.Clone(p.Nodes), func(n install.PlanNode) bool { return !holds(n) }))
 	}
-	installing := p.Count(provisioner.ActionInstall, provisioner.ActionConfigure, provisioner.ActionResume, provisioner.ActionFollow)
-	uncompared := nodes(func(n provisioner.PlanNode) bool { return n.Uncompared != "" && n.Action == provisioner.ActionSkip })
+	installing := p.Count(install.ActionInstall, install.ActionConfigure, install.ActionResume, install.ActionFollow)
+	uncompared := nodes(func(n install.PlanNode) bool { return n.Uncompared != "" && n.Action == install.ActionSkip })
 	var parts []string
 	for _, part := range []struct {
 		count     int
 		one, many string
 	}{
 		{installing, "node installs", "nodes install"},
-		{nodes(func(n provisioner.PlanNode) bool { return n.Reinstall && n.Action == provisioner.ActionInstall }), "is WIPED", "are WIPED"},
-		{len(stepLines(p.Plan, provisioner.StepRun)), "bootstrap step runs", "bootstrap steps run"},
+		{nodes(func(n install.PlanNode) bool { return n.Reinstall && n.Action == install.ActionInstall }), "is WIPED", "are WIPED"},
+		{len(stepLines(p.Plan, install.StepRun)), "bootstrap step runs", "bootstrap steps run"},
 		{len(upgrading), "node upgrades", "nodes upgrade"},
 		{len(configuring), "node changes its config", "nodes change their config"},
 		{reboots, "reboot", "reboots"},
@@ -80,9 +80,9 @@ func planSummary(p wholePlan) string {
 	}{
 		{len(p.Deleted), "node file", "deleted"},
 		{len(p.Unmanaged), "member", "without a file"},
-		{p.Count(provisioner.ActionFail), "node", "blocked"},
-		{p.Count(provisioner.ActionHold), "node", "held for safety"},
-		{len(stepLines(p.Plan, provisioner.StepFail)), "bootstrap step", "blocked"},
+		{p.Count(install.ActionFail), "node", "blocked"},
+		{p.Count(install.ActionHold), "node", "held for safety"},
+		{len(stepLines(p.Plan, install.StepFail)), "bootstrap step", "blocked"},
 		{blocked, "rollout", "blocked"},
 		{uncompared, "node", "not compared"},
 	} {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -18,20 +18,20 @@ func rolloutOf(kind string, reboots, minutes int, names ...string) web.Rollout {
 
 func TestI14TheSummarySaysWhatAMergeDoesAndWhatIsUnknown(t *testing.T) {
 	t.Parallel()
-	nodes := func(all ...provisioner.PlanNode) provisioner.Plan { return provisioner.Plan{Nodes: all} }
-	done, five := provisioner.PlanNode{Action: provisioner.ActionDone}, []string{"a", "b", "c", "d", "e"}
+	nodes := func(all ...install.PlanNode) install.Plan { return install.Plan{Nodes: all} }
+	done, five := install.PlanNode{Action: install.ActionDone}, []string{"a", "b", "c", "d", "e"}
 	blocked := rolloutOf("config", 0, 0, "a")
 	blocked.Obstacles = []string{"no quorum"}
 	for want, p := range map[string]wholePlan{
-		"no changes": {Plan: nodes(done, provisioner.PlanNode{Action: provisioner.ActionSkip})},
+		"no changes": {Plan: nodes(done, install.PlanNode{Action: install.ActionSkip})},
 		"5 nodes upgrade, 5 reboots, about 30 minutes":                            {Rollouts: []web.Rollout{rolloutOf("talos", 5, 25, five...), rolloutOf("kubernetes", 0, 5, five...)}},
 		"1 node upgrades, 2 nodes change their config, 2 reboots, about 1 minute": {Rollouts: []web.Rollout{rolloutOf("talos", 1, 1, "a"), rolloutOf("config", 1, 0, "a", "b")}},
 		"1 node changes its config, 1 rollout blocked":                            {Rollouts: []web.Rollout{blocked}},
-		"2 nodes install, 1 is WIPED":                                             {Plan: nodes(provisioner.PlanNode{Action: provisioner.ActionInstall, Reinstall: true}, provisioner.PlanNode{Action: provisioner.ActionConfigure})},
-		"1 node held for safety":                                                  {Plan: nodes(done, provisioner.PlanNode{Action: provisioner.ActionHold})},
+		"2 nodes install, 1 is WIPED":                                             {Plan: nodes(install.PlanNode{Action: install.ActionInstall, Reinstall: true}, install.PlanNode{Action: install.ActionConfigure})},
+		"1 node held for safety":                                                  {Plan: nodes(done, install.PlanNode{Action: install.ActionHold})},
 		"1 member without a file":                                                 {Unmanaged: []web.UnmanagedMember{{Name: "a"}}},
 		"1 node file deleted":                                                     {Deleted: []string{"a"}},
-		"1 node not compared":                                                     {Plan: nodes(done, provisioner.PlanNode{Action: provisioner.ActionSkip, Uncompared: "no key"})},
+		"1 node not compared":                                                     {Plan: nodes(done, install.PlanNode{Action: install.ActionSkip, Uncompared: "no key"})},
 		"not everything was compared":                                             {Plan: nodes(done), Uncompared: []string{"a is silent"}},
 	} {
 		p.compared = true

@@ -22,7 +22,7 @@ func TestAnEventTellsHowFarADownloadIs(t *testing.T) {
 			m.HTTPRate = 5 << 20
 		}
 	}})
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	if r.status != exitDone || last["node-01"].State != "Maintenance" || last["node-02"].State != "Maintenance" {
 		t.Fatalf("status %d: %v; %s", r.status, last, r.err)
 	}
@@ -74,7 +74,7 @@ func TestAProblemOfDHCPIsToldOfTheNodeThatHasIt(t *testing.T) {
 	writeFile(t, f.ConfigFile(), string(oneAddress))
 	edit(t, f, "provision.yaml", "bootTimeout: 2m", "bootTimeout: 20s")
 	edit(t, f, "provision.yaml", "attempts: 2", "attempts: 1")
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	served, left := last["node-01"], last["node-02"]
 	if served.State == "Failed" { // the quicker node has the address
 		served, left = left, served

@@ -10,16 +10,16 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
 // confirm asks the person whether the machines of the plan may be power cycled and written to, and its bootstrap may run.
-func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
+func (s *session) confirm(ctx context.Context, plan install.Plan) error {
 	cycled, installed := s.affected(plan)
 	cleaned := withDataWipe(plan)
 	machines := len(cycled) + len(installed) + len(byHand(plan)) + len(byDriver(plan)) + len(cleaned)
-	steps := len(stepLines(plan, provisioner.StepRun))
+	steps := len(stepLines(plan, install.StepRun))
 	bootstraps := plan.Etcd != nil && (plan.Etcd.DataLoss || s.terminal) // scripts finish new clusters without --yes
 	if machines+steps == 0 && !bootstraps || s.flags.yes {
 		return nil
@@ -55,8 +55,8 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 	}
 	if len(installed) > 0 {
 		say(s.errOut, "Talos will be INSTALLED on:\n")
-		disk := func(n provisioner.PlanNode) string { return n.InstallDisk }
-		for _, g := range grouped(installed, disk, func(n provisioner.PlanNode) string { return n.Node }) {
+		disk := func(n install.PlanNode) string { return n.InstallDisk }
+		for _, g := range grouped(installed, disk, func(n install.PlanNode) string { return n.Node }) {
 			say(s.errOut, "  %s: %s\n", foldNames(g.names), cmp.Or(g.key, "the disk that the machine config selects"))
 		}
 	}
@@ -68,7 +68,7 @@ func (s *session) confirm(ctx context.Context, plan provisioner.Plan) error {
 }
 
 // withDataWipe returns the nodes whose data disks the plan would wipe.
-func withDataWipe(plan provisioner.Plan) (names []string) {
+func withDataWipe(plan install.Plan) (names []string) {
 	for _, n := range plan.Nodes {
 		if n.DataWipe != nil {
 			names = append(names, n.Node)
@@ -79,11 +79,11 @@ func withDataWipe(plan provisioner.Plan) (names []string) {
 
 // affected returns the nodes whose machines the plan would power cycle, and those whose disks it would
 // write to.
-func (s *session) affected(plan provisioner.Plan) (cycled []string, installed []provisioner.PlanNode) {
+func (s *session) affected(plan install.Plan) (cycled []string, installed []install.PlanNode) {
 	for _, n := range plan.Nodes {
 		dataDisks := len(cmp.Or(n.DataWipe, &store.DataWipe{}).Disks) // their wipe needs no power cycle
-		install := n.Action == provisioner.ActionInstall || n.Action == provisioner.ActionResume && len(n.Destroys) > dataDisks
-		if install && (!n.Manual || n.Outlet != nil && n.Outlet.Cuts) {
+		installs := n.Action == install.ActionInstall || n.Action == install.ActionResume && len(n.Destroys) > dataDisks
+		if installs && (!n.Manual || n.Outlet != nil && n.Outlet.Cuts) {
 			name := n.Node
 			if n.Was != "" {
 				name += " (was " + n.Was + ")"
@@ -93,7 +93,7 @@ func (s *session) affected(plan provisioner.Plan) (cycled []string, installed []
 			}
 			cycled = append(cycled, name)
 		}
-		if n.Until.Installs() && (install || n.Action == provisioner.ActionConfigure) {
+		if n.Until.Installs() && (installs || n.Action == install.ActionConfigure) {
 			installed = append(installed, n)
 		}
 	}
@@ -102,8 +102,8 @@ func (s *session) affected(plan provisioner.Plan) (cycled []string, installed []
 
 // onByAddressOnly returns the nodes whose machines are switched on, and are known only by the address of
 // their BMC. Somebody else may be using these machines.
-func onByAddressOnly(plan provisioner.Plan) []provisioner.PlanNode {
-	return slices.DeleteFunc(slices.Clone(plan.Nodes), func(n provisioner.PlanNode) bool { return !n.OnByAddressOnly() })
+func onByAddressOnly(plan install.Plan) []install.PlanNode {
+	return slices.DeleteFunc(slices.Clone(plan.Nodes), func(n install.PlanNode) bool { return !n.OnByAddressOnly() })
 }
 
 func checkThatTheyAreYours(machines int) string {
@@ -114,7 +114,7 @@ func checkThatTheyAreYours(machines int) string {
 }
 
 // describeMachine returns the facts by which a person can recognise the machine of a node.
-func describeMachine(n provisioner.PlanNode) string {
+func describeMachine(n install.PlanNode) string {
 	facts := []string{"BMC " + n.BMC}
 	if model := strings.TrimSpace(n.Vendor + " " + n.Model); model != "" {
 		facts = append(facts, model)

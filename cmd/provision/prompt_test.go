@@ -7,7 +7,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 )
 
 // addressOnly returns a fleet of three machines. The files of the first two give no serial. The
@@ -41,7 +41,7 @@ func TestAPersonSeesWhichMachinesAreKnownByTheirBMCAddressAlone(t *testing.T) {
 	}
 	nodes := planned(t, f, "demo")
 	got := []identity.Key{nodes["node-01"].IdentifiedBy, nodes["node-02"].IdentifiedBy, nodes["node-03"].IdentifiedBy}
-	if got[0] != provisioner.ByBMCAddress || got[1] != provisioner.ByBMCAddress || got[2] != identity.KeySerial {
+	if got[0] != install.ByBMCAddress || got[1] != install.ByBMCAddress || got[2] != identity.KeySerial {
 		t.Errorf("identified by %q", got)
 	}
 }
@@ -49,12 +49,12 @@ func TestAPersonSeesWhichMachinesAreKnownByTheirBMCAddressAlone(t *testing.T) {
 // The comment of a merge request names these machines, but does not contain their identities (I9).
 func TestAPlanInMarkdownNamesMachinesThatAreKnownByTheirBMCAddressAlone(t *testing.T) {
 	t.Parallel()
-	doubtful := provisioner.PlanNode{
-		Node: "node-01", Action: provisioner.ActionInstall, Power: "On", IdentifiedBy: provisioner.ByBMCAddress, BMC: "https://canary-bmc", Facts: identity.Facts{Serial: "canary-serial"},
+	doubtful := install.PlanNode{
+		Node: "node-01", Action: install.ActionInstall, Power: "On", IdentifiedBy: install.ByBMCAddress, BMC: "https://canary-bmc", Facts: identity.Facts{Serial: "canary-serial"},
 	}
 	off := doubtful
 	off.Node, off.Power = "node-02", "Off"
-	got := markdownOf(t, provisioner.Plan{Cluster: "x", Nodes: []provisioner.PlanNode{doubtful, off}})
+	got := markdownOf(t, install.Plan{Cluster: "x", Nodes: []install.PlanNode{doubtful, off}})
 	want := "\n**" + checkThatTheyAreYours(1) + "** (`provision bmc info` shows what they are)\n\n- **node-01**\n"
 	if !strings.HasSuffix(got, want) || strings.Contains(got, "canary") {
 		t.Errorf("got:\n%s\nwant at its end:\n%s", got, want)
@@ -65,12 +65,12 @@ func TestAPlanInMarkdownNamesMachinesThatAreKnownByTheirBMCAddressAlone(t *testi
 // its name. If the machine is left alone, it is before the reason.
 func TestAPlanSaysWhatAMachineWasCalled(t *testing.T) {
 	t.Parallel()
-	held := provisioner.PlanNode{Node: "crane-01", Action: provisioner.ActionHold, Was: "prod/node-01", Cause: provisioner.CauseConfigured, Reason: "was prod/node-01; run r installed it", Hint: "name it"}
-	if got := markdownOf(t, provisioner.Plan{Cluster: "x", Nodes: []provisioner.PlanNode{held}}); !strings.Contains(got, "| was prod/node-01; already configured |") {
+	held := install.PlanNode{Node: "crane-01", Action: install.ActionHold, Was: "prod/node-01", Cause: install.CauseConfigured, Reason: "was prod/node-01; run r installed it", Hint: "name it"}
+	if got := markdownOf(t, install.Plan{Cluster: "x", Nodes: []install.PlanNode{held}}); !strings.Contains(got, "| was prod/node-01; already configured |") {
 		t.Errorf("markdown:\n%s", got)
 	}
-	installed := provisioner.PlanNode{Node: "crane-02", Action: provisioner.ActionInstall, Was: "prod/node-02"}
-	cycled, _ := (&session{}).affected(provisioner.Plan{Nodes: []provisioner.PlanNode{held, installed}})
+	installed := install.PlanNode{Node: "crane-02", Action: install.ActionInstall, Was: "prod/node-02"}
+	cycled, _ := (&session{}).affected(install.Plan{Nodes: []install.PlanNode{held, installed}})
 	if got := strings.Join(cycled, ", "); got != "crane-02 (was prod/node-02)" {
 		t.Errorf("these would be power cycled: %s", got)
 	}
@@ -78,7 +78,7 @@ func TestAPlanSaysWhatAMachineWasCalled(t *testing.T) {
 
 func TestNodesInMaintenanceCountAsInstallations(t *testing.T) {
 	t.Parallel()
-	plan := provisioner.Plan{Nodes: []provisioner.PlanNode{{Action: provisioner.ActionConfigure}, {Action: provisioner.ActionConfigure}, {Action: provisioner.ActionResume}}}
+	plan := install.Plan{Nodes: []install.PlanNode{{Action: install.ActionConfigure}, {Action: install.ActionConfigure}, {Action: install.ActionResume}}}
 	var out strings.Builder
 	if err := (&app{out: &out}).planTable(plan); err != nil {
 		t.Fatal(err)

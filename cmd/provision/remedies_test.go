@@ -8,7 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -45,7 +45,7 @@ func TestTheRemedyForADeadBMCHasItsAddress(t *testing.T) {
 		}
 	}
 	n := planned(t, f, "demo")["node-01"]
-	if n.Cause != provisioner.CauseBMCUnreachable || !strings.Contains(n.Hint, "curl -k "+dead+"/redfish/v1/") || strings.Contains(n.Reason, "bmc.address") {
+	if n.Cause != install.CauseBMCUnreachable || !strings.Contains(n.Hint, "curl -k "+dead+"/redfish/v1/") || strings.Contains(n.Reason, "bmc.address") {
 		t.Errorf("cause %q, reason %q, remedy %q", n.Cause, n.Reason, n.Hint)
 	}
 }
@@ -84,7 +84,7 @@ func TestTheDoctorFailsForAMachineConfigThatARunRefuses(t *testing.T) {
 func TestAnEndingDoesNotRepeatItsState(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	printEnding(&out, alike[ending]{names: []string{"n1"}, key: endingOf(store.Node{State: "Held", Cause: string(provisioner.CauseHeld), Error: "fans"})})
+	printEnding(&out, alike[ending]{names: []string{"n1"}, key: endingOf(store.Node{State: "Held", Cause: string(install.CauseHeld), Error: "fans"})})
 	if n := strings.Count(out.String(), "held"); n != 1 {
 		t.Errorf("it says held %d times: %s", n, out.String())
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -156,7 +156,7 @@ func (r *resumption) printAutomatic(ctx context.Context, d client, w io.Writer) 
 		automatic := slices.DeleteFunc(c.Rollouts, func(r web.Rollout) bool { return !r.Automatic })
 		if c.Cluster == r.s.flags.cluster && len(automatic) > 0 {
 			say(w, "The daemon then starts these rollouts by itself.\n")
-			printRollouts(w, wholePlan{Plan: provisioner.Plan{Cluster: c.Cluster}, Rollouts: automatic})
+			printRollouts(w, wholePlan{Plan: install.Plan{Cluster: c.Cluster}, Rollouts: automatic})
 			say(w, "\n")
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -19,7 +19,7 @@ import (
 
 // plannedRows returns the rows of the nodes that a plan works on, before the run begins. If the plan
 // resumes an interrupted run, the records say how far its nodes are.
-func plannedRows(p provisioner.Plan, records []store.Node) []board.Node {
+func plannedRows(p install.Plan, records []store.Node) []board.Node {
 	known := make(map[string]store.Node, len(records))
 	for _, r := range records {
 		if p.Resumes != "" && r.Run == p.Resumes {
@@ -28,21 +28,21 @@ func plannedRows(p provisioner.Plan, records []store.Node) []board.Node {
 	}
 	rows := make([]board.Node, 0, len(p.Nodes))
 	for _, n := range p.Nodes {
-		if n.Action == provisioner.ActionSkip {
+		if n.Action == install.ActionSkip {
 			continue
 		}
-		row := board.Node{Cluster: n.Cluster, Name: n.Node, State: string(provisioner.Pending), Message: n.Reason, Facts: planFacts(n)}
+		row := board.Node{Cluster: n.Cluster, Name: n.Node, State: string(install.Pending), Message: n.Reason, Facts: planFacts(n)}
 		if n.Until != "" {
 			row.Goal = string(n.Until.State())
 		}
 		r, begun := known[n.Node]
 		switch {
-		case n.Action == provisioner.ActionDone:
+		case n.Action == install.ActionDone:
 			row.State = row.Goal
-		case n.Action == provisioner.ActionHold:
-			row.State, row.Cause, row.Hint = string(provisioner.Held), string(n.Cause), n.Hint
-		case n.Action == provisioner.ActionFail:
-			row.State, row.Cause, row.Hint = string(provisioner.Failed), string(n.Cause), n.Hint
+		case n.Action == install.ActionHold:
+			row.State, row.Cause, row.Hint = string(install.Held), string(n.Cause), n.Hint
+		case n.Action == install.ActionFail:
+			row.State, row.Cause, row.Hint = string(install.Failed), string(n.Cause), n.Hint
 		case begun:
 			row.State, row.Since, row.Attempts, row.Message = r.State, r.Since, r.Attempts, r.Message
 		}
@@ -90,7 +90,7 @@ func upgradeRows(p upgrade.Plan) []board.Node {
 }
 
 // planFacts returns what a plan knows of a node, for the board.
-func planFacts(n provisioner.PlanNode) []board.Fact {
+func planFacts(n install.PlanNode) []board.Fact {
 	facts := []board.Fact{
 		{Label: "goal", Value: string(n.Until)},
 		{Label: "plan", Value: string(n.Action) + ": " + n.Reason},

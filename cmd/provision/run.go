@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -66,7 +66,7 @@ func (a *app) provision(ctx context.Context) error {
 		return err
 	}
 	f := a.flags
-	if _, err := provisioner.ParseGoal(f.until); err != nil {
+	if _, err := install.ParseGoal(f.until); err != nil {
 		return usageError("--until: %v", err)
 	}
 	if _, err := lifecycle.ParseShare(f.maxFailures); err != nil {
@@ -149,7 +149,7 @@ func (s *session) showRun(ctx context.Context, d client, info web.RunInfo, rows 
 
 // conclude prints how a run ended, and returns an error with the exit status.
 func (s *session) conclude(ended web.RunInfo) error {
-	summary := provisioner.Summary{Run: ended.ID}
+	summary := install.Summary{Run: ended.ID}
 	if r := ended.Summary; r != nil {
 		summary.Done, summary.Failed, summary.Held, summary.Unfinished, summary.Skipped = r.Done, r.Failed, r.Held, r.Unfinished, r.Skipped
 	}

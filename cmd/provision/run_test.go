@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 )
 
 // This is the main job of the program. There are three chassis of four boards, and the nodes of a
@@ -19,7 +19,7 @@ import (
 func TestEveryNodeOfThreeChassisEndsInMaintenance(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{})
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	if r.status != exitDone {
 		t.Errorf("status %d, want %d: %s", r.status, exitDone, r.err)
 	}
@@ -42,7 +42,7 @@ func TestEveryNodeOfThreeChassisEndsInMaintenance(t *testing.T) {
 	}
 
 	// A second run has nothing left to do, and switches no machine off or on (I8).
-	again, last := install(t, f)
+	again, last := installDemo(t, f)
 	if again.status != exitDone {
 		t.Errorf("second run: status %d, want %d", again.status, exitDone)
 	}
@@ -56,7 +56,7 @@ func TestEveryNodeOfThreeChassisEndsInMaintenance(t *testing.T) {
 func TestBIOSMachinesAreInstalledToo(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 2, Adjust: func(m *fleet.Machine) { m.Platform = "pcbios" }})
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	for _, m := range f.Machines() {
 		if e := last[m.Name]; r.status != exitDone || e.State != "Maintenance" {
 			t.Errorf("status %d, %s ended %s: %s %s", r.status, m.Name, e.State, e.Message, e.Error)
@@ -76,7 +76,7 @@ func TestEveryVendorsNodesAreInstalled(t *testing.T) {
 					edit(t, f, "nodes/demo/"+m.Name+".yaml", "serial: "+m.Hardware.Serial, "")
 				}
 			}
-			r, last := install(t, f)
+			r, last := installDemo(t, f)
 			for _, m := range f.Machines() {
 				if e := last[m.Name]; r.status != exitDone || e.State != "Maintenance" || m.BMC().PowerOns() != 1 {
 					t.Errorf("status %d, %s ended %s after %d power-ons: %s %s", r.status, m.Name, e.State, m.BMC().PowerOns(), e.Message, e.Error)
@@ -95,7 +95,7 @@ func TestAWrongPasswordIsTriedOnceAndTheRestGoesOn(t *testing.T) {
 			m.Password = "another-password"
 		}
 	}})
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	if r.status != exitFailed {
 		t.Errorf("status %d, want %d", r.status, exitFailed)
 	}
@@ -124,7 +124,7 @@ func TestI4AnOverrideThatIsNotKeptIsFollowedByNoPowerCycle(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 2})
 	liar := f.Machines()[0]
 	liar.BMC().Inject(redfishtest.Fault{Method: "PATCH", Action: redfishtest.IgnoreWrite()})
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	if r.status != exitFailed {
 		t.Errorf("status %d, want %d", r.status, exitFailed)
 	}
@@ -146,7 +146,7 @@ func TestI1TwoBMCsWithOneBoardSerialFreezeBothNodes(t *testing.T) {
 			m.Hardware.BoardSerial = "ZM4EMU000001"
 		}
 	}})
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	if r.status != exitRefused {
 		t.Errorf("status %d, want %d", r.status, exitRefused)
 	}
@@ -169,7 +169,7 @@ func TestI1ABMCOfAnotherMachineIsNotTouched(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 2, PerChassis: 1})
 	edit(t, f, "nodes/demo/node-01.yaml", "serial: S4EMU0000001", "serial: SOMETHINGELSE9")
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	e := last["node-01"]
 	if r.status != exitRefused || e.State != "Held" || !strings.Contains(e.Error, "SOMETHINGELSE9") {
 		t.Errorf("status %d, node-01 ended %+v", r.status, e)
@@ -185,7 +185,7 @@ func TestI2AConfiguredNodeIsNotTouched(t *testing.T) {
 	if _, err := talosnode.StartConfigured(t.Context(), talosnode.Config{Address: m.IP.String(), Version: "v1.13.9"}); err != nil {
 		t.Fatal(err)
 	}
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	e := last["node-01"]
 	if r.status != exitRefused || e.State != "Held" || e.Message != "already configured" || !strings.Contains(e.Hint, "--reinstall") {
 		t.Errorf("status %d, node-01 ended %+v", r.status, e)
@@ -210,7 +210,7 @@ func TestI3AnUnmarkedMachineBootsItsOwnDisk(t *testing.T) {
 	if err := bystander.PowerOn(t.Context(), redfishtest.Boot{}); err != nil {
 		t.Fatal(err)
 	}
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	if r.status != exitDone || last["node-01"].State != "Maintenance" || last["node-02"].State != "Maintenance" {
 		t.Errorf("status %d, events %+v", r.status, last)
 	}
@@ -233,7 +233,7 @@ func TestI5AWrongMachineAtTheNodesAddressIsNotConfirmed(t *testing.T) {
 	}})
 	edit(t, f, "provision.yaml", "bootTimeout: 2m", "bootTimeout: 8s")
 	edit(t, f, "provision.yaml", "attempts: 2", "attempts: 1")
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	e := last["node-01"]
 	if r.status != exitFailed || e.State != "Failed" || e.Message != "wrong machine" || !strings.Contains(e.Error, "STRANGER1") {
 		t.Errorf("status %d, node-01 ended %+v", r.status, e)
@@ -249,7 +249,7 @@ func TestI7ASilentMachineFailsAfterItsBudget(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 1, Adjust: func(m *fleet.Machine) { m.Mute = true }})
 	edit(t, f, "provision.yaml", "bootTimeout: 2m", "bootTimeout: 2s")
 	edit(t, f, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 3s")
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	e := last["node-01"]
 	if r.status != exitFailed || e.State != "Failed" || e.Message != "no DHCP seen" || !strings.Contains(e.Error, "in 2 attempts") {
 		t.Errorf("status %d, node-01 ended %+v", r.status, e)
@@ -270,7 +270,7 @@ func TestAPortInUseIsToldBeforeAnyBMCIsAsked(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = held.Close() }()
-	r, _ := install(t, f)
+	r, _ := installDemo(t, f)
 	if r.status != exitFailed || !strings.Contains(r.err, "port") || !strings.Contains(r.err, "in use") || !strings.Contains(r.err, "ss -") {
 		t.Errorf("status %d, error %q: want the port, that it is in use, and how to find who holds it", r.status, r.err)
 	}
@@ -284,7 +284,7 @@ func TestAFactoryThatCannotBeReachedStopsTheRunBeforeAnyPower(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 1})
 	edit(t, f, "nodes/_defaults.yaml", "talosVersion: v1.13.9", "talosVersion: v1.13.8")
 	edit(t, f, "provision.yaml", "factory: http://", "factory: http://127.0.0.1:9/x")
-	r, _ := install(t, f)
+	r, _ := installDemo(t, f)
 	if r.status != exitFailed || !strings.Contains(r.err, "no machine was touched") {
 		t.Errorf("status %d, error %q", r.status, r.err)
 	}
@@ -308,7 +308,7 @@ func TestBadInventoriesAreToldByFileAndLineAndNothingIsTouched(t *testing.T) {
 			m := f.Machines()[0]
 			put(t, f, "nodes/demo/node-08.yaml", "serial: DUP1\n")
 			put(t, f, tc.file, strings.ReplaceAll(tc.text, "IP1", m.IP.String()))
-			r, _ := install(t, f)
+			r, _ := installDemo(t, f)
 			if r.status != exitUsage {
 				t.Errorf("status %d, want %d", r.status, exitUsage)
 			}
@@ -375,7 +375,7 @@ func TestDryRunAndPlanTouchNothingAndWriteNothing(t *testing.T) {
 func TestI2ANodeConfiguredAfterItsRunIsSkipped(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 2})
-	if r, _ := install(t, f); r.status != exitDone {
+	if r, _ := installDemo(t, f); r.status != exitDone {
 		t.Fatalf("status %d: %s", r.status, r.err)
 	}
 	m := f.Machines()[0]
@@ -399,7 +399,7 @@ func TestANodeWhoseTimeServerIsANameComesUpAtItsAddress(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 1, TimeScale: 0.01})
 	edit(t, f, "nodes/demo/_defaults.yaml", "ntp: ", "ntp: pool.ntp.org #")
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	if r.status != exitDone || !strings.HasSuffix(last["node-01"].Message, " at "+f.Machines()[0].IP.String()) {
 		t.Errorf("status %d, last event %+v", r.status, last["node-01"])
 	}
@@ -412,10 +412,10 @@ func TestANodeThatComesUpAtAnotherAddressIsNamed(t *testing.T) {
 	needs.E2E(t, "waits until a timeout has passed")
 	f := startFleet(t, fleet.Config{Nodes: 1, TimeScale: 0.01})
 	edit(t, f, "nodes/_defaults.yaml", "talos.platform=metal", "talos.platform=metal ip=:::::eth1::::pool.ntp.org")
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	e := last["node-01"]
-	if r.status != exitFailed || e.Message != string(provisioner.CauseOtherAddress) || !strings.Contains(e.Error, "its own address "+f.Machines()[0].IP.String()) {
-		t.Errorf("status %d, last event %+v; want %q", r.status, e, provisioner.CauseOtherAddress)
+	if r.status != exitFailed || e.Message != string(install.CauseOtherAddress) || !strings.Contains(e.Error, "its own address "+f.Machines()[0].IP.String()) {
+		t.Errorf("status %d, last event %+v; want %q", r.status, e, install.CauseOtherAddress)
 	}
 	if !strings.Contains(e.Hint, "ip=") {
 		t.Errorf("the hint %q does not name the usual reason", e.Hint)

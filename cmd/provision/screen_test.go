@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -62,13 +62,13 @@ func TestAnEventIsShownOnce(t *testing.T) {
 func TestThePlanIsOnTheBoard(t *testing.T) {
 	t.Parallel()
 	since := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
-	p := provisioner.Plan{Cluster: "demo", Resumes: "r1", Nodes: []provisioner.PlanNode{
-		{Cluster: "demo", Node: "a", Action: provisioner.ActionInstall, Until: provisioner.UntilReady, Reason: "would be installed", Vendor: "Dell", Model: "R650"},
-		{Cluster: "demo", Node: "b", Action: provisioner.ActionSkip},
-		{Cluster: "demo", Node: "c", Action: provisioner.ActionResume, Until: provisioner.UntilMaintenance},
-		{Cluster: "demo", Node: "d", Action: provisioner.ActionDone, Until: provisioner.UntilInstalled},
-		{Cluster: "demo", Node: "e", Action: provisioner.ActionHold, Cause: provisioner.CauseIdentity, Hint: "correct the serial"},
-		{Cluster: "demo", Node: "f", Action: provisioner.ActionFail, Cause: provisioner.CauseNoBMC},
+	p := install.Plan{Cluster: "demo", Resumes: "r1", Nodes: []install.PlanNode{
+		{Cluster: "demo", Node: "a", Action: install.ActionInstall, Until: install.UntilReady, Reason: "would be installed", Vendor: "Dell", Model: "R650"},
+		{Cluster: "demo", Node: "b", Action: install.ActionSkip},
+		{Cluster: "demo", Node: "c", Action: install.ActionResume, Until: install.UntilMaintenance},
+		{Cluster: "demo", Node: "d", Action: install.ActionDone, Until: install.UntilInstalled},
+		{Cluster: "demo", Node: "e", Action: install.ActionHold, Cause: install.CauseIdentity, Hint: "correct the serial"},
+		{Cluster: "demo", Node: "f", Action: install.ActionFail, Cause: install.CauseNoBMC},
 	}}
 	rows := plannedRows(p, []store.Node{
 		{Cluster: "demo", Name: "a", Run: "r0", State: "Failed"}, // of another run

@@ -9,7 +9,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 )
 
 // Machines with Secure Boot load their signed image by UEFI HTTP boot. They take the URL from their
@@ -30,7 +30,7 @@ func TestMachinesWithSecureBootAreInstalled(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := startFleet(t, fleet.Config{Nodes: 3, Profile: tc.profile, Adjust: func(m *fleet.Machine) { m.SecureBoot = m.Name != "node-03" }})
-			r, last := install(t, f)
+			r, last := installDemo(t, f)
 			for _, m := range f.Machines() {
 				boots := m.Boots()
 				if e := last[m.Name]; r.status != exitDone || e.State != "Maintenance" || len(boots) != 1 {
@@ -85,7 +85,7 @@ func TestI3AMachineWithSecureBootThatIsNotArmedBootsItsDisk(t *testing.T) {
 	bystander := f.Machines()[1]
 	run := make(chan result, 1)
 	go func() {
-		r, _ := install(t, f)
+		r, _ := installDemo(t, f)
 		run <- r
 	}()
 	if err := bystander.PowerOn(t.Context(), redfishtest.Boot{}); err != nil {
@@ -114,7 +114,7 @@ func TestArgumentsThatASignedImageIgnoresEndARunBeforeItBegins(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 1, Adjust: func(m *fleet.Machine) { m.SecureBoot = true }})
 	edit(t, f, "nodes/demo/node-01.yaml", "secureBoot: true", "secureBoot: true\nkernelArgs: talos.platform=metal net.ifnames=0\nvlan: 12")
-	r, _ := install(t, f)
+	r, _ := installDemo(t, f)
 	wants(t, r, exitUsage, "its signed image ignores the kernel arguments net.ifnames=0", "so it would boot without vlan 12")
 	untouched(t, f.Machines()...)
 }
@@ -126,7 +126,7 @@ func TestAPlanKnowsTheIDOfASchematic(t *testing.T) {
 	edit(t, f, "nodes/_defaults.yaml", "schematicID: "+fleet.VanillaSchematic, noapicSchematic)
 	edit(t, f, "nodes/demo/node-01.yaml", "secureBoot: true", "secureBoot: true\nkernelArgs: noapic nolapic")
 	r := provision(t, "plan", "--config", f.ConfigFile(), "--cluster", "demo", "-o", "json")
-	var plan provisioner.Plan
+	var plan install.Plan
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil || r.status != exitDone || len(plan.Nodes) != 1 {
 		t.Fatalf("status %d, %v:\n%s%s", r.status, err, r.out, r.err)
 	}

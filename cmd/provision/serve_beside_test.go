@@ -48,7 +48,7 @@ func TestWithoutADaemonItsCommandsSayWhatToDo(t *testing.T) {
 	at("status", "--server", "http://192.0.2.1:9090").says(t, exitUsage, "https")
 	at("hold", "node-01", "--cluster", "demo", "--reason", "racked").says(t, exitDone, "node-01 is held")
 	at("hold").says(t, exitDone, "racked")
-	if r, last := install(t, f); r.status != exitRefused || last["node-01"].State != "Held" {
+	if r, last := installDemo(t, f); r.status != exitRefused || last["node-01"].State != "Held" {
 		t.Errorf("a held node: status %d, %v", r.status, states(last))
 	}
 	at("release", "node-01", "--cluster", "demo").says(t, exitDone, "node-01 is released")

@@ -217,7 +217,7 @@ func TestTheDaemonFollowsSignedCommits(t *testing.T) {
 	}
 	// This host has no folder with the inventory, so the commands use that of the daemon.
 	provision(t, "hold", "node-02", "--cluster", "demo", "--config", f.ConfigFile(), "--reason", "wait").says(t, exitDone, "node-02 is held")
-	result, last := install(t, f)
+	result, last := installDemo(t, f)
 	if result.status != exitRefused || last["node-01"].State != "Maintenance" || last["node-02"].State != "Held" {
 		t.Errorf("status %d, %v", result.status, states(last))
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -34,7 +34,7 @@ func TestAPlanThatChangedIsRefusedWithTheNewOne(t *testing.T) {
 	if !errors.As(err, &refused) || !errors.Is(err, web.ErrPlanChanged) || refused.Plan == nil {
 		t.Fatalf("the old plan is answered by %v, want that it has changed", err)
 	}
-	if n := refused.Plan.Plan.Count(provisioner.ActionInstall); n != 2 || refused.Plan.Digest == seen.Digest {
+	if n := refused.Plan.Plan.Count(install.ActionInstall); n != 2 || refused.Plan.Digest == seen.Digest {
 		t.Errorf("the new plan installs %d nodes under the digest %s", n, refused.Plan.Digest)
 	}
 	untouched(t, f.Machines()...)

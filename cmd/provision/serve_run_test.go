@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -61,7 +61,7 @@ func TestARunThroughTheDaemonIsLikeARunAlone(t *testing.T) {
 	d := startDaemon(t, served)
 	var results [2]result
 	for i, f := range []*fleet.Fleet{alone, served} {
-		results[i], _ = install(t, f)
+		results[i], _ = installDemo(t, f)
 	}
 	if results[0].status != exitFailed || results[1].status != exitFailed {
 		t.Errorf("status %d alone, %d through the daemon; want %d", results[0].status, results[1].status, exitFailed)
@@ -81,8 +81,8 @@ func TestARunThroughTheDaemonIsLikeARunAlone(t *testing.T) {
 	}
 	for i, f := range []*fleet.Fleet{alone, served} {
 		results[i] = provision(t, "plan", "--config", f.ConfigFile(), "--cluster", "demo", "-o", "json")
-		var plan provisioner.Plan
-		if err := json.Unmarshal([]byte(results[i].out), &plan); err != nil || len(plan.Nodes) != 2 || plan.Nodes[0].Action != provisioner.ActionDone {
+		var plan install.Plan
+		if err := json.Unmarshal([]byte(results[i].out), &plan); err != nil || len(plan.Nodes) != 2 || plan.Nodes[0].Action != install.ActionDone {
 			t.Errorf("the plan is %+v, %v", plan, err)
 		}
 		if results[i].status != exitFailed {
@@ -231,14 +231,14 @@ func TestHoldsAreKeptByTheDaemon(t *testing.T) {
 	at("hold", "node-[02-03]", "--cluster", "demo", "--reason", "a disk is changed").says(t, exitDone, "node-02 is held", "node-03 is held")
 	at("hold", "node-09", "--cluster", "demo", "--reason", "none").says(t, exitUsage, "node-09")
 	at("hold", "--cluster", "demo").says(t, exitDone, "node-02", "node-03", "a disk is changed")
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	if diff := cmp.Diff(map[string]string{"node-01": "Maintenance", "node-02": "Held", "node-03": "Held"}, states(last)); diff != "" || r.status != exitRefused {
 		t.Errorf("status %d, states (-want +got):\n%s", r.status, diff)
 	}
 	untouched(t, f.Machines()[1], f.Machines()[2])
 	at("release", "node-02", "--cluster", "demo").says(t, exitDone, "node-02 is released")
 	at("release", "node-02", "--cluster", "demo").says(t, exitUsage, "demo/node-02 is not on hold")
-	if _, last := install(t, f); last["node-02"].State != "Maintenance" || last["node-03"].State != "Held" {
+	if _, last := installDemo(t, f); last["node-02"].State != "Maintenance" || last["node-03"].State != "Held" {
 		t.Errorf("after the release: %v", states(last))
 	}
 	var events []store.Event

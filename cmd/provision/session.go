@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/safety/reach"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 )
 
 // session has what a command reads before it does anything: the flags, provision.yaml, and the inventory
@@ -81,7 +81,7 @@ func (s *session) choose() error {
 // checkConfigs checks the machine configs of the selected nodes, before the command contacts any
 // machine.
 func (s *session) checkConfigs() error {
-	if s.flags.until == string(provisioner.UntilMaintenance) {
+	if s.flags.until == string(install.UntilMaintenance) {
 		return nil
 	}
 	findings, err := s.checkMachineConfigs(s.config, toInstall(s.selected))

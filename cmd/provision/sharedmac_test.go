@@ -19,7 +19,7 @@ func TestIssue595BoardsThatShareAMACAreInstalled(t *testing.T) {
 			m.Hardware.MACs = shown.MACs
 		}
 	}})
-	r, last := install(t, f)
+	r, last := installDemo(t, f)
 	if r.status != exitDone {
 		t.Errorf("status %d\n%s", r.status, r.err)
 	}

@@ -18,7 +18,7 @@ import (
 func TestStatusTakesASelection(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 3})
-	if r, _ := install(t, f); r.status != exitDone {
+	if r, _ := installDemo(t, f); r.status != exitDone {
 		t.Fatalf("status %d: %s", r.status, r.err)
 	}
 	for args, want := range map[string][]string{
@@ -44,7 +44,7 @@ func TestStatusTakesASelection(t *testing.T) {
 func TestStatusHasTheFormsThatKubectlHas(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, fleet.Config{Nodes: 2})
-	if r, _ := install(t, f); r.status != exitDone {
+	if r, _ := installDemo(t, f); r.status != exitDone {
 		t.Fatalf("status %d: %s", r.status, r.err)
 	}
 	shown := func(args ...string) string {

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
 // outcome says how a run ended, for a person.
 type outcome struct {
-	provisioner.Summary
+	install.Summary
 	flags flags // of the run
 	took  time.Duration
 	// failed means that something else than a node has failed.
@@ -43,7 +43,7 @@ func (o outcome) print(w io.Writer) {
 
 // next returns a sentence with the command that is useful now.
 func (o outcome) next() string {
-	switch ready := string(provisioner.Ready); {
+	switch ready := string(install.Ready); {
 	case len(o.Unfinished) > 0:
 		return "To resume: " + o.flags.propose("install")
 	case len(o.Failed) > 0, o.failed:
@@ -121,9 +121,9 @@ func printUnfinished(w io.Writer, nodes []store.Node) {
 	}
 }
 
-func printSkipped(w io.Writer, nodes []provisioner.PlanNode) {
+func printSkipped(w io.Writer, nodes []install.PlanNode) {
 	type why struct{ reason, hint string }
-	groups := grouped(nodes, func(n provisioner.PlanNode) why { return why{n.Reason, n.Hint} }, func(n provisioner.PlanNode) string { return n.Node })
+	groups := grouped(nodes, func(n install.PlanNode) why { return why{n.Reason, n.Hint} }, func(n install.PlanNode) string { return n.Node })
 	for i, g := range groups {
 		if i == 0 {
 			say(w, "\n")

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -22,16 +22,16 @@ func TestTheSummaryTellsEachThingOnce(t *testing.T) {
 	failed := func(name, cause, err string) store.Node {
 		return store.Node{Name: name, State: "Failed", Cause: cause, Message: cause, Error: err, Hint: "look at the " + cause}
 	}
-	s := provisioner.Summary{
+	s := install.Summary{
 		Done:       []store.Node{{Name: "node-189", State: "Maintenance"}},
 		Failed:     []store.Node{failed("node-191", "no DHCP seen", "silent for 15m0s"), failed("node-190", "BMC", "HTTP 500\x1b[2J"), failed("node-192", "no DHCP seen", "silent for 15m0s")},
 		Held:       []store.Node{{Name: "node-193", State: "Held", Cause: "already configured", Error: "a configured Talos answers", Hint: "leave it alone"}},
 		Unfinished: []store.Node{{Name: "node-194", State: "Booting"}, {Name: "node-196", State: "Armed"}, {Name: "node-195", State: "Booting"}},
 	}
 	for i := range 188 {
-		s.Skipped = append(s.Skipped, provisioner.PlanNode{Node: fmt.Sprintf("node-%03d", i+1), Reason: "install is not true in the inventory"})
+		s.Skipped = append(s.Skipped, install.PlanNode{Node: fmt.Sprintf("node-%03d", i+1), Reason: "install is not true in the inventory"})
 	}
-	s.Skipped = append(s.Skipped, provisioner.PlanNode{Node: "spare", Reason: "configured since its run"})
+	s.Skipped = append(s.Skipped, install.PlanNode{Node: "spare", Reason: "configured since its run"})
 	var out bytes.Buffer
 	outcome{s, flags{cluster: "demo"}, 81 * time.Second, false}.print(&out)
 	want := `
@@ -62,7 +62,7 @@ It took 1m21s. To resume: provision install --cluster demo
 func TestTheSummaryEndsWithTheNextCommand(t *testing.T) {
 	t.Parallel()
 	in := func(state string) []store.Node { return []store.Node{{Name: "a", State: state}} }
-	for want, s := range map[string]provisioner.Summary{
+	for want, s := range map[string]install.Summary{
 		"See the nodes: provision status --cluster demo":                {Done: in("Maintenance")},
 		"Check cluster health: provision cluster health --cluster demo": {Done: in("Ready")},
 		"When that is fixed, retry: provision install --cluster demo":   {Done: in("Ready"), Failed: in("Failed"), Held: in("Held")},
@@ -84,7 +84,7 @@ func TestNodesThatFailedAlikeAreOneLineWhateverTheirAddresses(t *testing.T) {
 	failed := func(name, err, hint string) store.Node {
 		return store.Node{Name: name, State: "Failed", Cause: "BMC unreachable", Error: err, Hint: hint}
 	}
-	s := provisioner.Summary{Failed: []store.Node{
+	s := install.Summary{Failed: []store.Node{
 		failed("n-1", "connect to https://10.0.0.1: dial tcp 10.0.0.1:443: i/o timeout after 30.1s", "look at n-1"),
 		failed("n-2", "connect to https://10.0.0.2: dial tcp 10.0.0.2:443: i/o timeout after 30s", "look at n-2"),
 		failed("n-3", "connect to https://10.0.0.3: dial tcp 10.0.0.3:443: connection refused", "look at n-3"),

@@ -106,7 +106,7 @@ func TestMachinesOfAnyVendorAndHabitGetToMaintenance(t *testing.T) {
 				}
 			}
 			edit(t, f, "provision.yaml", "parallel: 8", "parallel: 200")
-			r, last := install(t, f)
+			r, last := installDemo(t, f)
 			if r.status != exitDone {
 				t.Errorf("status %d: %s", r.status, r.err)
 			}
@@ -159,7 +159,7 @@ func TestI12ABootThatTheBMCCannotDoIsRefusedBeforeAnyPower(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			f := startFleet(t, fleet.Config{Nodes: 1, PerChassis: 1, Profile: p, Adjust: func(m *fleet.Machine) { m.BootKind = kind }})
-			r, last := install(t, f)
+			r, last := installDemo(t, f)
 			if e := last["node-01"]; r.status != exitFailed || e.State != "Failed" || e.Error == "" {
 				t.Errorf("status %d, node-01 ended %+v", r.status, e)
 			}

@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/metrics"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/webhook"
@@ -36,7 +36,7 @@ func (s *session) nodesOfSite(d *daemon.Daemon) func(context.Context) (func(clus
 		}
 		ours := make(map[string]bool, len(nodes))
 		for _, n := range nodes {
-			ours[n.Cluster+"/"+n.Node] = n.Labels[provisioner.SiteLabel] == s.config.Site
+			ours[n.Cluster+"/"+n.Node] = n.Labels[install.SiteLabel] == s.config.Site
 		}
 		return func(cluster, node string) bool { return ours[cluster+"/"+node] }, nil
 	}

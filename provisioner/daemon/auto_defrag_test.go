@@ -8,7 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -27,7 +27,7 @@ type defragmenting struct {
 	unused int64
 }
 
-func (h *defragmenting) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *provisioner.Controller, _ func(store.Event)) (Upgrade, error) {
+func (h *defragmenting) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *install.Controller, _ func(store.Event)) (Upgrade, error) {
 	u := &upgradeOf{h.upgrading, r, g.Tree}
 	if r.Defrag {
 		return defragOf{u, h}, nil

@@ -10,7 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -102,7 +102,7 @@ func (d *Daemon) findChanges(settings Settings, g source.Generation) (changes, e
 	}
 	for i, m := range known.FindAll(g.Tree.Nodes) {
 		n := g.Tree.Nodes[i]
-		if d.opts.Site != "" && n.Labels[provisioner.SiteLabel] != d.opts.Site {
+		if d.opts.Site != "" && n.Labels[install.SiteLabel] != d.opts.Site {
 			continue
 		}
 		if err := m.RenameHold(d.opts.Store); err != nil {
@@ -169,12 +169,12 @@ func (d *Daemon) shouldInstall(m machines.Found, before string, marked bool) boo
 		return m.Installed() == ""
 	}
 	record, found, err := d.opts.Store.Node(m.Cluster, m.Node)
-	return err == nil && found && provisioner.State(record.State) == provisioner.Failed && m.Installed() == ""
+	return err == nil && found && install.State(record.State) == install.Failed && m.Installed() == ""
 }
 
 // install starts a run that no person requested.
 func (d *Daemon) install(l *leading, settings Settings, tree *inventory.Tree, cluster string, nodes []inventory.Node) error {
-	plan, err := l.controller.Plan(l.ctx, provisioner.Request{
+	plan, err := l.controller.Plan(l.ctx, install.Request{
 		Cluster: cluster, Selected: nodes, MaxFailures: settings.MaxFailures, Daemon: true, Automatic: true, InstallPoweredOn: settings.InstallPoweredOn,
 	})
 	if err != nil {

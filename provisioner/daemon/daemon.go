@@ -15,8 +15,8 @@ import (
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/pace"
@@ -41,8 +41,8 @@ type Settings struct {
 	PlanCommits bool
 	// MaxFailures is for runs that have no limit of their own.
 	MaxFailures lifecycle.Share
-	Power       provisioner.Power
-	Budgets     provisioner.Budgets
+	Power       install.Power
+	Budgets     install.Budgets
 	// RebootsPerDay limits the reboots of a machine by automatic rollouts. 0 means DefaultRebootsPerDay.
 	RebootsPerDay int
 	// ProbeInterval is the time between two probes of each member. 0 means no probes.
@@ -128,7 +128,7 @@ type Daemon struct {
 	blockedSince map[string]map[string]time.Time
 
 	shown    []shownPlan
-	planning map[*provisioner.Looking]string // the clusters of the plans that are being made
+	planning map[*install.Looking]string // the clusters of the plans that are being made
 	pace     pace.Learner
 	backoffs backoffs
 	stored   chan struct{} // closed and replaced when an event was stored
@@ -151,7 +151,7 @@ func New(o Options) (*Daemon, error) {
 	return &Daemon{
 		opts: o, settings: o.Settings, standby: "has just been started",
 		jobs: map[string]*job{}, requested: map[string]*requestedUpgrade{},
-		planning: map[*provisioner.Looking]string{}, backoffs: backoffs{}, changes: map[string]int{}, comparisons: map[string]web.Comparison{},
+		planning: map[*install.Looking]string{}, backoffs: backoffs{}, changes: map[string]int{}, comparisons: map[string]web.Comparison{},
 		differing: map[string][]stopped{}, cleaning: make(chan struct{}, 1), blockedSince: map[string]map[string]time.Time{},
 		stored: make(chan struct{}), settled: make(chan struct{}),
 	}, nil

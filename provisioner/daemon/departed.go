@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -38,7 +38,7 @@ func (o *Own) Nodes(ctx context.Context, cluster string) ([]store.Node, error) {
 		if who, _, _ := o.opts.Store.Leader(r.Site); who != "" && !r.Stopped {
 			continue // it may be active, with a newer inventory
 		}
-		departed, _, err := provisioner.Departed(o.opts.Store, r, g.Tree.Nodes)
+		departed, _, err := install.Departed(o.opts.Store, r, g.Tree.Nodes)
 		if err != nil {
 			return nil, err
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -41,14 +41,14 @@ type fakeHost struct {
 	prepare  func(ctx context.Context, nth int64) error // nil succeeds at once
 }
 
-func (h *fakeHost) Inventory(g source.Generation) provisioner.Inventory {
-	return provisioner.Inventory{Nodes: g.Tree.Nodes}
+func (h *fakeHost) Inventory(g source.Generation) install.Inventory {
+	return install.Inventory{Nodes: g.Tree.Nodes}
 }
 
-func (h *fakeHost) Controller(i provisioner.Inventory, onEvent func(store.Event)) (*provisioner.Controller, error) {
-	return provisioner.New(provisioner.Options{
+func (h *fakeHost) Controller(i install.Inventory, onEvent func(store.Event)) (*install.Controller, error) {
+	return install.New(install.Options{
 		Inventory: i, Prober: h, Store: h.state, Site: h.site, OnEvent: onEvent,
-		Dial: func(context.Context, inventory.Node) (provisioner.BMC, error) {
+		Dial: func(context.Context, inventory.Node) (install.BMC, error) {
 			return nil, errors.New("no route to the BMC")
 		},
 	})
@@ -56,12 +56,12 @@ func (h *fakeHost) Controller(i provisioner.Inventory, onEvent func(store.Event)
 
 func (h *fakeHost) Probe(context.Context, string) talos.Observation { return talos.Observation{} }
 
-func (h *fakeHost) Services(*provisioner.Controller, source.Generation) (Services, error) {
+func (h *fakeHost) Services(*install.Controller, source.Generation) (Services, error) {
 	return fakeServices{}, nil
 }
 
 // Upgrade fails, because a fakeHost has no cluster.
-func (h *fakeHost) Upgrade(context.Context, web.UpgradeRequest, source.Generation, *provisioner.Controller, func(store.Event)) (Upgrade, error) {
+func (h *fakeHost) Upgrade(context.Context, web.UpgradeRequest, source.Generation, *install.Controller, func(store.Event)) (Upgrade, error) {
 	return nil, web.Invalid(errors.New("there is no cluster"), "")
 }
 
@@ -70,7 +70,7 @@ func (h *fakeHost) Removal(context.Context, web.RemovalRequest, string, source.G
 	return nil, web.Invalid(errors.New("there is no cluster"), "")
 }
 
-func (h *fakeHost) Prepare(ctx context.Context, _ provisioner.Plan) error {
+func (h *fakeHost) Prepare(ctx context.Context, _ install.Plan) error {
 	nth := h.prepared.Add(1)
 	if h.prepare == nil {
 		return nil

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -23,18 +23,18 @@ type Source interface {
 // Host makes what the daemon works with from the configuration of this host.
 type Host interface {
 	// Inventory converts a generation for the controller.
-	Inventory(g source.Generation) provisioner.Inventory
+	Inventory(g source.Generation) install.Inventory
 	// Controller makes the controller of the site. onEvent gets every event.
-	Controller(i provisioner.Inventory, onEvent func(store.Event)) (*provisioner.Controller, error)
+	Controller(i install.Inventory, onEvent func(store.Event)) (*install.Controller, error)
 	// Services makes the boot services, which ask the controller. They do not listen yet.
-	Services(c *provisioner.Controller, g source.Generation) (Services, error)
+	Services(c *install.Controller, g source.Generation) (Services, error)
 	// Upgrade makes an upgrade of the nodes of a generation. publish gets each of its events after it
 	// was stored. A *web.Error tells the caller that the request makes no sense.
-	Upgrade(ctx context.Context, r web.UpgradeRequest, g source.Generation, c *provisioner.Controller, publish func(store.Event)) (Upgrade, error)
+	Upgrade(ctx context.Context, r web.UpgradeRequest, g source.Generation, c *install.Controller, publish func(store.Event)) (Upgrade, error)
 	// Removal makes the removal of a node from its cluster. by is the person who requests it.
 	Removal(ctx context.Context, r web.RemovalRequest, by string, g source.Generation, publish func(store.Event)) (Removal, error)
 	// Prepare gets everything that a plan needs, such as images, before a machine is touched.
-	Prepare(ctx context.Context, plan provisioner.Plan) error
+	Prepare(ctx context.Context, plan install.Plan) error
 }
 
 // Services are the boot services of the site.

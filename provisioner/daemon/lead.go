@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -19,7 +19,7 @@ import (
 // leading is one period in which the daemon leads its site. Only then does it serve machines and work on
 // them.
 type leading struct {
-	controller *provisioner.Controller
+	controller *install.Controller
 	services   Services
 	ctx        context.Context // ends with the leadership
 	jobs       sync.WaitGroup

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/cluster/controllers"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
@@ -73,7 +73,7 @@ func (d *Daemon) refuseManaged(ctx context.Context, p planned) error {
 	var sites []string
 	for _, n := range d.newestGeneration().Tree.Nodes {
 		if n.Cluster == cluster && (len(p.touches) == 0 || slices.Contains(p.touches, n.Name)) {
-			sites = append(sites, n.Labels[provisioner.SiteLabel])
+			sites = append(sites, n.Labels[install.SiteLabel])
 		}
 	}
 	if l, found := controllers.FindBlocking(lookup.leases, state, sites); found {

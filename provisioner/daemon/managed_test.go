@@ -15,7 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -73,7 +73,7 @@ func (c *logCounter) Write(line []byte) (int, error) {
 func twoSites() source.Generation {
 	g := versions("g1", good, good)
 	for i, site := range []string{"paris", "berlin"} {
-		g.Tree.Nodes[i].Labels = map[string]string{provisioner.SiteLabel: site}
+		g.Tree.Nodes[i].Labels = map[string]string{install.SiteLabel: site}
 	}
 	return g
 }

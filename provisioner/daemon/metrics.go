@@ -7,7 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -68,7 +68,7 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 	}
 	m.d.mu.Lock()
 	leads, g, src, runs := m.d.leading != nil, m.d.generation, m.d.src, activeJobsOf[*installOp](m.d)
-	plans := map[string]provisioner.Plan{} // of the active runs, by the ID of the run
+	plans := map[string]install.Plan{} // of the active runs, by the ID of the run
 	for _, j := range runs {
 		plans[j.past.ID] = j.adapter.plan
 	}
@@ -134,7 +134,7 @@ func (m metrics) inventory(nodes []inventory.Node, gauge setGauge) {
 }
 
 // state collects the metrics from the store. If it cannot read a value, it reports an error instead.
-func (m metrics) state(to chan<- prometheus.Metric, gauge setGauge, plans map[string]provisioner.Plan) {
+func (m metrics) state(to chan<- prometheus.Metric, gauge setGauge, plans map[string]install.Plan) {
 	records, err := m.d.opts.Store.Status("")
 	if err != nil {
 		to <- prometheus.NewInvalidMetric(m.states, err)
@@ -186,8 +186,8 @@ func (m metrics) suspensions(to chan<- prometheus.Metric, gauge setGauge) {
 
 // ages returns how long the nodes of active runs have been in their states. The result has the longest
 // time for each cluster and state.
-func ages(records []store.Node, plans map[string]provisioner.Plan, now time.Time) map[[2]string]time.Duration {
-	goals := map[[3]string]provisioner.Goal{} // by run, cluster and node
+func ages(records []store.Node, plans map[string]install.Plan, now time.Time) map[[2]string]time.Duration {
+	goals := map[[3]string]install.Goal{} // by run, cluster and node
 	for run, plan := range plans {
 		for _, n := range plan.Nodes {
 			goals[[3]string{run, n.Cluster, n.Node}] = n.Until
@@ -196,7 +196,7 @@ func ages(records []store.Node, plans map[string]provisioner.Plan, now time.Time
 	longest := map[[2]string]time.Duration{}
 	for _, r := range records {
 		goal, planned := goals[[3]string{r.Run, r.Cluster, r.Name}]
-		if !planned || provisioner.Ended(r, goal) {
+		if !planned || install.Ended(r, goal) {
 			continue
 		}
 		key := [2]string{r.Cluster, r.State}

@@ -14,7 +14,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/store/storetest"
 )
@@ -75,12 +75,12 @@ func TestAScrapeTellsHowThingsStand(t *testing.T) {
 func TestTheLongestStayInAStateIsTold(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	plans := map[string]provisioner.Plan{
-		"1": {Nodes: []provisioner.PlanNode{
-			{Cluster: "demo", Node: "a", Until: provisioner.UntilReady}, {Cluster: "demo", Node: "b", Until: provisioner.UntilReady},
-			{Cluster: "demo", Node: "c", Until: provisioner.UntilMaintenance}, {Cluster: "demo", Node: "d", Until: provisioner.UntilConfigured},
-			{Cluster: "demo", Node: "e", Until: provisioner.UntilReady}, {Cluster: "demo", Node: "f", Until: provisioner.UntilReady},
-			{Cluster: "demo", Node: "g", Until: provisioner.UntilReady},
+	plans := map[string]install.Plan{
+		"1": {Nodes: []install.PlanNode{
+			{Cluster: "demo", Node: "a", Until: install.UntilReady}, {Cluster: "demo", Node: "b", Until: install.UntilReady},
+			{Cluster: "demo", Node: "c", Until: install.UntilMaintenance}, {Cluster: "demo", Node: "d", Until: install.UntilConfigured},
+			{Cluster: "demo", Node: "e", Until: install.UntilReady}, {Cluster: "demo", Node: "f", Until: install.UntilReady},
+			{Cluster: "demo", Node: "g", Until: install.UntilReady},
 		}},
 	}
 	at := func(node, run, state string, age time.Duration) store.Node {

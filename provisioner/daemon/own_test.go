@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -53,7 +53,7 @@ func TestACommandPlansWithoutAState(t *testing.T) {
 		answer, err = o.Plan(ctx, web.RunRequest{Cluster: "demo"})
 		return err
 	})
-	if err != nil || len(answer.Plan.Nodes) != 1 || answer.Plan.Nodes[0].Action != provisioner.ActionSkip {
+	if err != nil || len(answer.Plan.Nodes) != 1 || answer.Plan.Nodes[0].Action != install.ActionSkip {
 		t.Errorf("plan %+v, error %v", answer.Plan, err)
 	}
 }

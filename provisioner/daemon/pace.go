@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/pace"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -55,9 +55,9 @@ func (d *Daemon) worksOn(n store.Node) bool {
 	if j == nil || !j.active() || j.past.Cluster != n.Cluster {
 		return false
 	}
-	if install, ok := j.op.(*installOp); ok {
-		goal, planned := install.goals[n.Name]
-		return planned && !provisioner.Ended(n, goal)
+	if op, ok := j.op.(*installOp); ok {
+		goal, planned := op.goals[n.Name]
+		return planned && !install.Ended(n, goal)
 	}
 	return is[*rolloutOp](j) && !state.GivenUp() && state != lifecycle.Upgraded
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -29,7 +29,7 @@ func TestNodesThatAreWorkedOnAreToldWithWhatIsUsual(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d.jobs["r2"] = &job{planned: planned{past: store.Past{ID: "r2", Cluster: "demo"}}, op: &installOp{goals: map[string]provisioner.Goal{"late": "ready", "early": "ready", "lost": "ready", "there": "maintenance", "resting": "ready"}}}
+	d.jobs["r2"] = &job{planned: planned{past: store.Past{ID: "r2", Cluster: "demo"}}, op: &installOp{goals: map[string]install.Goal{"late": "ready", "early": "ready", "lost": "ready", "there": "maintenance", "resting": "ready"}}}
 	nodes, err := d.Nodes(t.Context(), "")
 	got := map[string]*store.Usual{}
 	for _, n := range nodes {

@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -28,7 +28,7 @@ const (
 // shownPlan is a plan that a person has seen.
 type shownPlan struct {
 	digest     string
-	plan       provisioner.Plan
+	plan       install.Plan
 	generation string
 	at         time.Time
 }
@@ -36,7 +36,7 @@ type shownPlan struct {
 // Plan says what a run would do, and keeps the plan for Start.
 func (d *Daemon) Plan(ctx context.Context, r web.RunRequest) (web.PlanAnswer, error) {
 	var g source.Generation
-	op := &installOp{makePlan: func(ctx context.Context) (plan provisioner.Plan, err error) {
+	op := &installOp{makePlan: func(ctx context.Context) (plan install.Plan, err error) {
 		plan, g, err = d.planInstall(ctx, r)
 		return plan, err
 	}}
@@ -52,7 +52,7 @@ func (d *Daemon) Plan(ctx context.Context, r web.RunRequest) (web.PlanAnswer, er
 }
 
 // planInstall returns a plan, and the generation that it is made from.
-func (d *Daemon) planInstall(ctx context.Context, r web.RunRequest) (plan provisioner.Plan, g source.Generation, err error) {
+func (d *Daemon) planInstall(ctx context.Context, r web.RunRequest) (plan install.Plan, g source.Generation, err error) {
 	l, err := d.leader()
 	if err != nil {
 		return plan, g, err
@@ -62,51 +62,51 @@ func (d *Daemon) planInstall(ctx context.Context, r web.RunRequest) (plan provis
 	if err != nil {
 		return plan, g, err
 	}
-	request.Looking, request.Daemon, request.WithoutSecrets = &provisioner.Looking{}, !d.own, d.onlyPlans
+	request.Looking, request.Daemon, request.WithoutSecrets = &install.Looking{}, !d.own, d.onlyPlans
 	defer d.trackPlanning(r.Cluster, request.Looking)()
 	plan, err = l.controller.Plan(ctx, request)
 	return plan, g, err
 }
 
 // newRequest checks what a person typed, and finds the nodes.
-func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (provisioner.Request, error) {
+func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (install.Request, error) {
 	if r.Bootstrap || r.Steps != "" {
 		return stepsRequest(tree, r)
 	}
-	until, err := provisioner.ParseGoal(r.Until)
+	until, err := install.ParseGoal(r.Until)
 	if err != nil {
-		return provisioner.Request{}, web.Invalid(fmt.Errorf("until: %w", err), "")
+		return install.Request{}, web.Invalid(fmt.Errorf("until: %w", err), "")
 	}
 	limit, err := lifecycle.ParseShare(r.MaxFailures)
 	if err != nil {
-		return provisioner.Request{}, web.Invalid(fmt.Errorf("max-failures: %w", err), "")
+		return install.Request{}, web.Invalid(fmt.Errorf("max-failures: %w", err), "")
 	}
 	if r.MaxFailures == "" {
 		limit = settings.MaxFailures
 	}
 	drain, err := time.ParseDuration(cmp.Or(r.DrainTimeout, "0"))
 	if err != nil || drain < 0 {
-		return provisioner.Request{}, web.Invalid(fmt.Errorf("drain-timeout: %q is not a valid duration: use a value such as 15m", r.DrainTimeout), "")
+		return install.Request{}, web.Invalid(fmt.Errorf("drain-timeout: %q is not a valid duration: use a value such as 15m", r.DrainTimeout), "")
 	}
 	method, err := dataWipeOf(r)
 	if err != nil {
-		return provisioner.Request{}, web.Invalid(err, "")
+		return install.Request{}, web.Invalid(err, "")
 	}
 	selected, err := selectNodes(tree, r, r.Nodes)
 	if err != nil {
-		return provisioner.Request{}, err
+		return install.Request{}, err
 	}
 	reinstall := map[string]bool{}
 	if r.Reinstall != "" {
 		named, err := selectNodes(tree, r, r.Reinstall)
 		if err != nil {
-			return provisioner.Request{}, err
+			return install.Request{}, err
 		}
 		for _, n := range named {
 			reinstall[n.ID()] = true
 		}
 	}
-	return provisioner.Request{
+	return install.Request{
 		Cluster: r.Cluster, Selected: selected, Reinstall: reinstall, Until: until, MaxFailures: limit,
 		AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: preflight.ParseVolumes(r.WipeVolumes), AllAtOnce: r.AllAtOnce, OutsideWindow: r.OutsideWindow,
 		NoDrain: r.NoDrain, EvictBarePods: r.EvictBarePods, DrainTimeout: drain, WipeDataDisks: method,
@@ -125,8 +125,8 @@ func dataWipeOf(r web.RunRequest) (talos.WipeMethod, error) {
 }
 
 // stepsRequest checks a request for bootstrap steps.
-func stepsRequest(tree *inventory.Tree, r web.RunRequest) (provisioner.Request, error) {
-	request := provisioner.Request{Cluster: r.Cluster, Bootstrap: true, Steps: strings.FieldsFunc(r.Steps, func(c rune) bool { return c == ',' })}
+func stepsRequest(tree *inventory.Tree, r web.RunRequest) (install.Request, error) {
+	request := install.Request{Cluster: r.Cluster, Bootstrap: true, Steps: strings.FieldsFunc(r.Steps, func(c rune) bool { return c == ',' })}
 	if r != (web.RunRequest{Cluster: r.Cluster, Bootstrap: true, Steps: r.Steps, Digest: r.Digest}) {
 		return request, web.Invalid(errors.New("a request for bootstrap steps needs cluster and bootstrap, and accepts no other field except steps"), "")
 	}
@@ -164,7 +164,7 @@ func selectNodes(tree *inventory.Tree, r web.RunRequest, hostlist string) ([]inv
 	return nodes, nil
 }
 
-func (d *Daemon) keepPlan(plan provisioner.Plan, g source.Generation) (digest string) {
+func (d *Daemon) keepPlan(plan install.Plan, g source.Generation) (digest string) {
 	p := shownPlan{digest: plan.Digest(), plan: plan, generation: g.ID, at: time.Now()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -174,7 +174,7 @@ func (d *Daemon) keepPlan(plan provisioner.Plan, g source.Generation) (digest st
 }
 
 // findPlan returns the newest plan with a digest, if it may still be started.
-func (d *Daemon) findPlan(digest string) (provisioner.Plan, bool) {
+func (d *Daemon) findPlan(digest string) (install.Plan, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, p := range slices.Backward(d.shown) {
@@ -182,11 +182,11 @@ func (d *Daemon) findPlan(digest string) (provisioner.Plan, bool) {
 			return p.plan, true
 		}
 	}
-	return provisioner.Plan{}, false
+	return install.Plan{}, false
 }
 
 // trackPlanning shows in Planning that a plan is being made, until done is called.
-func (d *Daemon) trackPlanning(cluster string, l *provisioner.Looking) (done func()) {
+func (d *Daemon) trackPlanning(cluster string, l *install.Looking) (done func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.planning[l] = cluster
@@ -204,7 +204,7 @@ func (d *Daemon) Planning(context.Context) ([]web.Planning, error) {
 	all := make([]web.Planning, 0, len(d.planning))
 	for l, cluster := range d.planning {
 		p := web.Planning{Cluster: cluster}
-		p.Done, p.Total, p.Slow = l.Now(provisioner.SlowBMC)
+		p.Done, p.Total, p.Slow = l.Now(install.SlowBMC)
 		all = append(all, p)
 	}
 	slices.SortFunc(all, func(a, b web.Planning) int {

@@ -10,8 +10,8 @@ import (
 	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -103,7 +103,7 @@ func (d *Daemon) probeTrigger() (Settings, source.Generation, probeTrigger) {
 const sweepSlack = 30 * time.Second
 
 func (d *Daemon) ofAnotherSite(n inventory.Node) bool {
-	return d.opts.Site != "" && n.Labels[provisioner.SiteLabel] != d.opts.Site
+	return d.opts.Site != "" && n.Labels[install.SiteLabel] != d.opts.Site
 }
 
 // tellHealth is tell for an event that is no step of a job.
@@ -157,7 +157,7 @@ func (d *Daemon) working(records []store.Node) (map[string]bool, error) {
 func isUnderWay(r store.Node) bool {
 	state := lifecycle.State(r.State)
 	return state.Between(lifecycle.Cordoned, lifecycle.Upgraded) ||
-		state.Between(lifecycle.Identified, lifecycle.Ready) && !provisioner.Ended(r, provisioner.Goal(r.Goal))
+		state.Between(lifecycle.Identified, lifecycle.Ready) && !install.Ended(r, install.Goal(r.Goal))
 }
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -36,7 +36,7 @@ type upgrading struct {
 	plans            int
 }
 
-func (h *upgrading) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *provisioner.Controller, _ func(store.Event)) (Upgrade, error) {
+func (h *upgrading) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *install.Controller, _ func(store.Event)) (Upgrade, error) {
 	return &upgradeOf{h, r, g.Tree}, nil
 }
 
@@ -221,7 +221,7 @@ type committing struct {
 	commit func()
 }
 
-func (h committing) Upgrade(ctx context.Context, r web.UpgradeRequest, g source.Generation, c *provisioner.Controller, emit func(store.Event)) (Upgrade, error) {
+func (h committing) Upgrade(ctx context.Context, r web.UpgradeRequest, g source.Generation, c *install.Controller, emit func(store.Event)) (Upgrade, error) {
 	if r.Stops { // the daemon also asks for the hooks that a removal owes
 		h.commit()
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -61,7 +61,7 @@ func (d *Daemon) resumeFirst(l *leading) {
 // powered off the machine to wipe it.
 func (d *Daemon) resumeRun(l *leading, r store.Run) {
 	settings, g := d.current()
-	until, err := provisioner.ParseGoal(r.Until)
+	until, err := install.ParseGoal(r.Until)
 	if err != nil {
 		until = ""
 	}
@@ -69,11 +69,11 @@ func (d *Daemon) resumeRun(l *leading, r store.Run) {
 	if err != nil {
 		limit = lifecycle.Share{}
 	}
-	request := provisioner.Request{
+	request := install.Request{
 		Cluster: r.Cluster, Until: until, MaxFailures: limit, Daemon: true, Automatic: r.Automatic, InstallPoweredOn: settings.InstallPoweredOn,
 		AllAtOnce: r.AllAtOnce, AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: r.WipeVolumes, Continued: true,
 	}
-	var plan provisioner.Plan
+	var plan install.Plan
 	if request.Selected, request.Reinstall, err = nodesOf(l.controller, d.opts.Store, g.Tree, r); err == nil {
 		plan, err = l.controller.Plan(l.ctx, request)
 	}
@@ -90,7 +90,7 @@ func (d *Daemon) resumeRun(l *leading, r store.Run) {
 
 // nodesOf returns the nodes whose machines a run works on, even if they have other names now (I11).
 // begun says which of them the run has begun to reinstall.
-func nodesOf(c *provisioner.Controller, state *store.Store, tree *inventory.Tree, r store.Run) (nodes []inventory.Node, begun map[string]bool, err error) {
+func nodesOf(c *install.Controller, state *store.Store, tree *inventory.Tree, r store.Run) (nodes []inventory.Node, begun map[string]bool, err error) {
 	known, err := machines.Load(state)
 	if err != nil {
 		return nil, nil, err

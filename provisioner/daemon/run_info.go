@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/util/fault"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -59,16 +59,16 @@ func (d *Daemon) storedInfo(r store.Run) (web.RunInfo, error) {
 		return info, err
 	}
 	last := r.Started
-	var summary provisioner.Summary
+	var summary install.Summary
 	for _, n := range records {
 		if n.Run != r.ID {
 			continue
 		}
 		info.States[n.State]++
-		switch state := provisioner.State(n.State); {
-		case state == provisioner.Failed:
+		switch state := install.State(n.State); {
+		case state == install.Failed:
 			summary.Failed = append(summary.Failed, n)
-		case state == provisioner.Held:
+		case state == install.Held:
 			summary.Held = append(summary.Held, n)
 		case r.Finished.IsZero():
 			summary.Unfinished = append(summary.Unfinished, n)
@@ -115,10 +115,10 @@ func (d *Daemon) info(j typedJob[*installOp]) (web.RunInfo, error) {
 }
 
 // summaryOf copies a summary. Its lists are never nil, because JSON would have null for them.
-func summaryOf(run string, s provisioner.Summary) *web.RunSummary {
+func summaryOf(run string, s install.Summary) *web.RunSummary {
 	list := func(nodes []store.Node) []store.Node { return append([]store.Node{}, nodes...) }
 	return &web.RunSummary{
 		Run: run, Done: list(s.Done), Failed: list(s.Failed), Held: list(s.Held), Unfinished: list(s.Unfinished),
-		Skipped: append([]provisioner.PlanNode{}, s.Skipped...),
+		Skipped: append([]install.PlanNode{}, s.Skipped...),
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -19,32 +19,32 @@ type installOp struct {
 	l  *leading
 	by string
 	// makePlan returns the plan. It is called once.
-	makePlan func(context.Context) (provisioner.Plan, error)
+	makePlan func(context.Context) (install.Plan, error)
 	// marks are for nodes that autoInstall installs. They are stored before any machine is touched.
 	marks map[string]string
 
-	plan  provisioner.Plan
-	goals map[string]provisioner.Goal // by the names of the nodes
+	plan  install.Plan
+	goals map[string]install.Goal // by the names of the nodes
 	// enlisted is closed by the first event of the run. From then on the boot services know its nodes.
 	enlisted     chan struct{}
 	enlistedOnce sync.Once
-	stopped      bool                // by a person; Daemon.mu guards it
-	summary      provisioner.Summary // valid when the job has ended
+	stopped      bool            // by a person; Daemon.mu guards it
+	summary      install.Summary // valid when the job has ended
 }
 
 // idleActions leave a node as it is.
-var idleActions = []provisioner.Action{provisioner.ActionSkip, provisioner.ActionDone, provisioner.ActionHold, provisioner.ActionFail}
+var idleActions = []install.Action{install.ActionSkip, install.ActionDone, install.ActionHold, install.ActionFail}
 
 // Plan implements operation.
 func (o *installOp) Plan(ctx context.Context) (p planned, err error) {
 	if o.plan, err = o.makePlan(ctx); err != nil {
 		return p, err
 	}
-	o.goals, o.enlisted = map[string]provisioner.Goal{}, make(chan struct{})
+	o.goals, o.enlisted = map[string]install.Goal{}, make(chan struct{})
 	p = planned{past: store.Past{ID: o.plan.RunID(), Cluster: o.plan.Cluster, By: o.by}, digest: o.plan.Digest()}
 	for _, n := range o.plan.Nodes {
 		o.goals[n.Node] = n.Until
-		if n.Action != provisioner.ActionSkip {
+		if n.Action != install.ActionSkip {
 			p.nodes = append(p.nodes, n.Node)
 			p.past.Nodes, p.past.Target = len(p.nodes), string(n.Until) // without a requested goal, any node's will do
 		}
@@ -52,7 +52,7 @@ func (o *installOp) Plan(ctx context.Context) (p planned, err error) {
 			p.touches = append(p.touches, n.Node)
 		}
 	}
-	p.passive = p.touches == nil && !slices.ContainsFunc(o.plan.Bootstrap, func(s provisioner.PlanStep) bool { return s.Action == provisioner.StepRun })
+	p.passive = p.touches == nil && !slices.ContainsFunc(o.plan.Bootstrap, func(s install.PlanStep) bool { return s.Action == install.StepRun })
 	p.claimsNothing, p.changed = len(p.nodes) == 0, web.PlanChanged(web.PlanAnswer{Digest: p.digest, Plan: o.plan})
 	return p, nil
 }
@@ -142,7 +142,7 @@ func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, erro
 		}
 	}
 	op := &installOp{d: d, by: web.Caller(ctx)}
-	op.makePlan = func(ctx context.Context) (provisioner.Plan, error) {
+	op.makePlan = func(ctx context.Context) (install.Plan, error) {
 		if plan, shown := d.findPlan(r.Digest); shown {
 			return plan, nil
 		}
@@ -163,9 +163,9 @@ func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, erro
 }
 
 // launch starts a run that the daemon has planned by itself.
-func (d *Daemon) launch(l *leading, plan provisioner.Plan, by string, automatic bool, marks map[string]string) (j *job, err error) {
+func (d *Daemon) launch(l *leading, plan install.Plan, by string, automatic bool, marks map[string]string) (j *job, err error) {
 	ctx, cancel := context.WithCancel(l.ctx)
-	op := &installOp{d: d, l: l, by: by, marks: marks, makePlan: func(context.Context) (provisioner.Plan, error) { return plan, nil }}
+	op := &installOp{d: d, l: l, by: by, marks: marks, makePlan: func(context.Context) (install.Plan, error) { return plan, nil }}
 	j = op.newJob(ctx)
 	j.cancel, j.automatic = cancel, automatic
 	if j.planned, err = op.Plan(ctx); err != nil {

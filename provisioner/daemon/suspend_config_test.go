@@ -9,7 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -28,7 +28,7 @@ func (undoing) AskedValues(_ source.Generation, n inventory.Node, values []strin
 	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return !slices.Contains(strings.Split(n.MachineConfig, ","), v) }), nil
 }
 
-func (h undoing) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *provisioner.Controller, _ func(store.Event)) (Upgrade, error) {
+func (h undoing) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *install.Controller, _ func(store.Event)) (Upgrade, error) {
 	return undone{&upgradeOf{h.upgrading, r, g.Tree}}, nil
 }
 

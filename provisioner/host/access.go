@@ -6,7 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -60,7 +60,7 @@ func (a *Accesses) Of(n inventory.Node) (*talos.Access, error) {
 
 // admin returns what reaches the configured nodes of a node's cluster, or nil if the inventory names no
 // talosconfig.
-func (a *Accesses) admin(n inventory.Node, confirm func(identity.Facts) error) (provisioner.Admin, error) {
+func (a *Accesses) admin(n inventory.Node, confirm func(identity.Facts) error) (install.Admin, error) {
 	access, err := a.Of(n)
 	if access == nil {
 		return nil, err // not a talos.Admin without access, because in an interface it is not nil

@@ -6,7 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 )
 
 // Client logs in to the BMC of a node. The client changes a machine only while the state permits it,
@@ -23,7 +23,7 @@ func (h *Host) Client(ctx context.Context, n inventory.Node) (*bmc.Client, error
 }
 
 // dial is Client for the controller.
-func (h *Host) dial(ctx context.Context, n inventory.Node) (provisioner.BMC, error) {
+func (h *Host) dial(ctx context.Context, n inventory.Node) (install.BMC, error) {
 	client, err := h.Client(ctx, n)
 	if err != nil {
 		return nil, err // not client, because a nil *bmc.Client in an interface is not nil

@@ -8,8 +8,8 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/pxe"
 	"github.com/talos-provision/provision/pxe/dhcp"
 	"github.com/talos-provision/provision/pxe/httpboot"
@@ -17,7 +17,7 @@ import (
 
 // Services makes the boot services. They ask the controller what a machine may boot, and tell it
 // what they saw. They do not listen yet.
-func (h *Host) Services(c *provisioner.Controller, g source.Generation) (daemon.Services, error) {
+func (h *Host) Services(c *install.Controller, g source.Generation) (daemon.Services, error) {
 	if h.opts.Cache == nil {
 		return idle{}, nil
 	}
@@ -48,7 +48,7 @@ func (h *Host) Services(c *provisioner.Controller, g source.Generation) (daemon.
 }
 
 // observe connects the boot services with the controller and the metrics.
-func (h *Host) observe(o *pxe.Options, c *provisioner.Controller) {
+func (h *Host) observe(o *pxe.Options, c *install.Controller) {
 	count := h.opts.Metrics
 	o.Log, o.TFTP.OnTransfer = h.opts.Log, each(count.TFTP, c.ObserveTFTP)
 	http := &o.HTTP.Options
@@ -62,7 +62,7 @@ func (h *Host) observe(o *pxe.Options, c *provisioner.Controller) {
 
 // answer says whom DHCP answers, and who gets which address. The options are nil if another server
 // does all of it.
-func (h *Host) answer(o *dhcp.Options, c *provisioner.Controller, nodes []inventory.Node) {
+func (h *Host) answer(o *dhcp.Options, c *install.Controller, nodes []inventory.Node) {
 	if o == nil {
 		return
 	}
@@ -80,7 +80,7 @@ func (h *Host) answer(o *dhcp.Options, c *provisioner.Controller, nodes []invent
 // admit decides how DHCP answers a machine. It returns nil if every machine may boot. A process that
 // no longer leads its site answers nobody, because a machine that took its offer would wait for
 // nothing.
-func (h *Host) admit(c *provisioner.Controller) func(mac string) dhcp.Admission {
+func (h *Host) admit(c *install.Controller) func(mac string) dhcp.Admission {
 	if h.opts.Unknown == dhcp.Boot && !h.opts.Shared {
 		return nil
 	}

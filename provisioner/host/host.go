@@ -14,8 +14,8 @@ import (
 	"github.com/talos-provision/provision/internal/safety/outlet"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/metrics"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -51,9 +51,9 @@ type Options struct {
 	Unknown dhcp.Admission
 
 	// Delivery, Power and Budgets are for the controller.
-	Delivery provisioner.Delivery
-	Power    provisioner.Power
-	Budgets  provisioner.Budgets
+	Delivery install.Delivery
+	Power    install.Power
+	Budgets  install.Budgets
 	Upgrades Upgrades
 
 	// BMCs has one session for each BMC, and Password fetches the password of an account.
@@ -95,9 +95,9 @@ var _ daemon.Host = (*Host)(nil)
 func New(o Options) *Host { return &Host{opts: o} }
 
 // Inventory describes a generation to the controller.
-func (h *Host) Inventory(g source.Generation) provisioner.Inventory {
+func (h *Host) Inventory(g source.Generation) install.Inventory {
 	configs := machineconfig.Source{Inventory: g.Folder, Registry: h.opts.Upgrades.Config.Registry}
-	return provisioner.Inventory{
+	return install.Inventory{
 		Nodes: g.Tree.Nodes, Folder: g.Folder, Configs: configs, Access: NewAccesses(configs).admin, Guards: h.guards(g),
 		NewestSnapshot: func(ctx context.Context, name string) (string, error) { return h.newestSnapshot(ctx, name, g) },
 	}
@@ -120,7 +120,7 @@ func (h *Host) newestSnapshot(ctx context.Context, name string, g source.Generat
 }
 
 // Controller makes the controller of the site.
-func (h *Host) Controller(i provisioner.Inventory, onEvent func(store.Event)) (*provisioner.Controller, error) {
+func (h *Host) Controller(i install.Inventory, onEvent func(store.Event)) (*install.Controller, error) {
 	h.opts.Metrics.Forget("") // another controller may have led the site meanwhile
 	booted := i.Nodes
 	if h.opts.Cache == nil {
@@ -131,14 +131,14 @@ func (h *Host) Controller(i provisioner.Inventory, onEvent func(store.Event)) (*
 		return nil, err
 	}
 	o := h.opts
-	return provisioner.New(provisioner.Options{
+	return install.New(install.Options{
 		Inventory: i, Site: o.Site, Store: o.Store, Delivery: o.Delivery, Power: o.Power, Budgets: o.Budgets, BootURL: bootURL,
 		Dial: h.dial, Outlets: o.Outlets, Prober: talos.Prober{}, Leases: h.leases(), OnEvent: o.Metrics.Events(onEvent), Log: o.Log,
 	})
 }
 
 // Prepare fetches the images of a plan before any machine is touched.
-func (h *Host) Prepare(ctx context.Context, plan provisioner.Plan) error {
+func (h *Host) Prepare(ctx context.Context, plan install.Plan) error {
 	h.opts.Metrics.Forget(plan.Cluster) // a run begins, or continues after a pause
 	return h.pull(ctx, imagesOfPlan(plan))
 }

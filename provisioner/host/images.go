@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/pxe/assets"
 )
 
@@ -31,16 +31,16 @@ func Know(cache *assets.Cache, nodes []inventory.Node) error {
 func Images(nodes []inventory.Node) []assets.Ref {
 	refs := make([]assets.Ref, 0, 2*len(nodes))
 	for _, n := range nodes {
-		refs = append(refs, provisioner.ImagesOf(n)...)
+		refs = append(refs, install.ImagesOf(n)...)
 	}
 	return eachOnce(refs)
 }
 
 // imagesOfPlan lists the boot files of the nodes that a run would boot.
-func imagesOfPlan(plan provisioner.Plan) []assets.Ref {
+func imagesOfPlan(plan install.Plan) []assets.Ref {
 	var refs []assets.Ref
 	for _, n := range plan.Nodes {
-		if n.Action == provisioner.ActionInstall || n.Action == provisioner.ActionResume {
+		if n.Action == install.ActionInstall || n.Action == install.ActionResume {
 			refs = append(refs, n.Images()...)
 		}
 	}

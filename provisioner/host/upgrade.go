@@ -6,8 +6,8 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/reinstall"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -15,7 +15,7 @@ import (
 )
 
 // Upgrade makes an upgrade of the nodes of a generation.
-func (h *Host) Upgrade(ctx context.Context, r web.UpgradeRequest, g source.Generation, c *provisioner.Controller, publish func(store.Event)) (daemon.Upgrade, error) {
+func (h *Host) Upgrade(ctx context.Context, r web.UpgradeRequest, g source.Generation, c *install.Controller, publish func(store.Event)) (daemon.Upgrade, error) {
 	u, err := cluster.New(ctx, h.clusterOptions(r, g, c, publish))
 	if err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func (h *Host) guards(g source.Generation) reinstall.Source {
 }
 
 // clusterOptions are for everything that changes a running cluster.
-func (h *Host) clusterOptions(r web.UpgradeRequest, g source.Generation, c *provisioner.Controller, publish func(store.Event)) cluster.Options {
+func (h *Host) clusterOptions(r web.UpgradeRequest, g source.Generation, c *install.Controller, publish func(store.Event)) cluster.Options {
 	u := h.opts.Upgrades
 	return cluster.Options{
 		Config: u.Config, Backup: u.Backup, Factory: u.Factory, FactoryClient: u.FactoryClient, Releases: u.Releases, Kubeconfig: u.Kubeconfig, Holder: u.Holder,

@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/pace"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -41,7 +41,7 @@ func newSteps() *steps {
 	}
 	for i, state := range lifecycle.Installation() {
 		s.rank[string(state)] = i + 1
-		if state != provisioner.Ready {
+		if state != install.Ready {
 			s.durations.WithLabelValues(string(state), advanced)
 		}
 	}
@@ -89,19 +89,19 @@ func (s *steps) event(e store.Event) {
 		s.failures.WithLabelValues(outcome, e.Cause).Inc()
 	case outcome == retried:
 		s.retries.Inc()
-	case e.State == string(provisioner.PowerCycled):
+	case e.State == string(install.PowerCycled):
 		s.powerOns.Inc()
 	}
 }
 
 // ends reports whether a state ends a run without reaching its goal.
-func (s *steps) ends(state string) bool { return provisioner.State(state).GivenUp() }
+func (s *steps) ends(state string) bool { return install.State(state).GivenUp() }
 
 func (s *steps) outcome(e store.Event) string {
 	switch {
-	case e.State == string(provisioner.Failed):
+	case e.State == string(install.Failed):
 		return failed
-	case e.State == string(provisioner.Held):
+	case e.State == string(install.Held):
 		return held
 	case s.rank[e.State] < s.rank[e.Previous]:
 		return retried

@@ -19,8 +19,8 @@ import (
 	"github.com/talos-provision/provision/internal/safety/outlet"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/host"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 )
@@ -38,7 +38,7 @@ type Options struct {
 	Confirm func(context.Context, []*Machine) error
 	// Meanwhile calls work, and may show the result of Waiting until it returns.
 	Meanwhile func(work func())
-	Power     provisioner.Power
+	Power     install.Power
 
 	BMCs     *bmc.Pool
 	Password func(context.Context, inventory.BMC) (string, error)
@@ -120,7 +120,7 @@ func (b *Batch) change(ctx context.Context) error {
 	if err := b.admit(ctx); err != nil {
 		return err
 	}
-	window := provisioner.NewPowerWindow(b.opts.Power)
+	window := install.NewPowerWindow(b.opts.Power)
 	b.each(ctx, func(ctx context.Context, m *Machine) error {
 		defer b.logOut(ctx, m)
 		if b.Job.powersOn != nil && b.Job.powersOn(m) {

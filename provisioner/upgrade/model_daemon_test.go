@@ -12,8 +12,8 @@ import (
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -86,21 +86,21 @@ func (nothingBoots) Close()                         {}
 func (nothingBoots) Follow(source.Generation) error { return nil }
 
 // Inventory and the rest of daemon.Host.
-func (*site) Inventory(source.Generation) provisioner.Inventory { return provisioner.Inventory{} }
-func (*site) Prepare(context.Context, provisioner.Plan) error   { return nil }
+func (*site) Inventory(source.Generation) install.Inventory { return install.Inventory{} }
+func (*site) Prepare(context.Context, install.Plan) error   { return nil }
 
-func (*site) Services(*provisioner.Controller, source.Generation) (daemon.Services, error) {
+func (*site) Services(*install.Controller, source.Generation) (daemon.Services, error) {
 	return nothingBoots{}, nil
 }
 
-func (s *site) Controller(i provisioner.Inventory, onEvent func(store.Event)) (*provisioner.Controller, error) {
-	return provisioner.New(provisioner.Options{
+func (s *site) Controller(i install.Inventory, onEvent func(store.Event)) (*install.Controller, error) {
+	return install.New(install.Options{
 		Inventory: i, Prober: nothingBoots{}, Store: s.state, OnEvent: onEvent,
-		Dial: func(context.Context, inventory.Node) (provisioner.BMC, error) { return nil, errAway },
+		Dial: func(context.Context, inventory.Node) (install.BMC, error) { return nil, errAway },
 	})
 }
 
-func (s *site) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *provisioner.Controller, publish func(store.Event)) (daemon.Upgrade, error) {
+func (s *site) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generation, _ *install.Controller, publish func(store.Event)) (daemon.Upgrade, error) {
 	if r.Cluster != g.Tree.Nodes[0].Cluster {
 		return nil, errors.New("the inventory has no cluster " + r.Cluster)
 	}

@@ -11,13 +11,13 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // inPlans lets go-cmp pass over what a plan keeps for the controller.
-var inPlans = cmpopts.IgnoreUnexported(provisioner.PlanNode{}, provisioner.Plan{})
+var inPlans = cmpopts.IgnoreUnexported(install.PlanNode{}, install.Plan{})
 
 // everyCall is each call of the API, what it must return, and what the daemon must have been asked.
 func everyCall() []struct {

@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -60,9 +60,9 @@ func (f *fake) last() (what any, by string) {
 }
 
 func aPlan() web.PlanAnswer {
-	return web.PlanAnswer{Digest: "sha256:4711", Plan: provisioner.Plan{Cluster: "prod", Resumes: "run-0", Nodes: []provisioner.PlanNode{{
-		Cluster: "prod", Node: "node-01", Action: provisioner.ActionHold, Until: provisioner.UntilReady, Reason: "a configured Talos answers",
-		Hint: "name it", Cause: provisioner.CauseConfigured, BMC: "10.0.0.1", Power: "On", IdentifiedBy: identity.KeySerial,
+	return web.PlanAnswer{Digest: "sha256:4711", Plan: install.Plan{Cluster: "prod", Resumes: "run-0", Nodes: []install.PlanNode{{
+		Cluster: "prod", Node: "node-01", Action: install.ActionHold, Until: install.UntilReady, Reason: "a configured Talos answers",
+		Hint: "name it", Cause: install.CauseConfigured, BMC: "10.0.0.1", Power: "On", IdentifiedBy: identity.KeySerial,
 		Facts: identity.Facts{Serial: "S1", MACs: []string{"00:11:22:33:44:55"}}, KernelArgs: `ip=10.0.0.9::10.0.0.1 a="<&>"`,
 	}}}}
 }

@@ -15,7 +15,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 )
 
 // request is the body of a call: a struct of plain values.
@@ -79,7 +79,7 @@ func (r RunRequest) check() error {
 	if r.Cluster == "" {
 		return errNoCluster()
 	}
-	if _, err := provisioner.ParseGoal(r.Until); err != nil {
+	if _, err := install.ParseGoal(r.Until); err != nil {
 		return Invalid(fmt.Errorf("until: %w", err), "")
 	}
 	return nil

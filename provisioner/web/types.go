@@ -5,7 +5,7 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -49,8 +49,8 @@ type RunRequest struct {
 // PlanAnswer is a plan and its digest.
 type PlanAnswer struct {
 	// Digest changes if the plan would do anything else.
-	Digest string           `json:"digest"`
-	Plan   provisioner.Plan `json:"plan"`
+	Digest string       `json:"digest"`
+	Plan   install.Plan `json:"plan"`
 }
 
 // RunInfo is an active or finished run.
@@ -93,14 +93,14 @@ type Planning struct {
 	Slow []string `json:"slow,omitempty"`
 }
 
-// RunSummary is the result of a run: provisioner.Summary with the JSON of the API.
+// RunSummary is the result of a run: install.Summary with the JSON of the API.
 type RunSummary struct {
-	Run        string                 `json:"run"`
-	Done       []store.Node           `json:"done"`
-	Failed     []store.Node           `json:"failed"`
-	Held       []store.Node           `json:"held"`
-	Unfinished []store.Node           `json:"unfinished"`
-	Skipped    []provisioner.PlanNode `json:"skipped"`
+	Run        string             `json:"run"`
+	Done       []store.Node       `json:"done"`
+	Failed     []store.Node       `json:"failed"`
+	Held       []store.Node       `json:"held"`
+	Unfinished []store.Node       `json:"unfinished"`
+	Skipped    []install.PlanNode `json:"skipped"`
 }
 
 // Event is an event with its number. A stream can be resumed from the number.

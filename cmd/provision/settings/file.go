@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/safety/outlet"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
@@ -87,8 +87,8 @@ type Power struct {
 }
 
 // Limits returns the limits for the controller.
-func (p Power) Limits() provisioner.Power {
-	return provisioner.Power{
+func (p Power) Limits() install.Power {
+	return install.Power{
 		Parallel: p.Parallel, Window: p.Window, Jitter: p.Jitter, PerChassis: p.PerChassis, PerRack: p.PerRack, RackLabel: p.RackLabel,
 	}
 }
@@ -126,8 +126,8 @@ type Budgets struct {
 }
 
 // Limits returns the limits for the controller.
-func (b Budgets) Limits() provisioner.Budgets {
-	return provisioner.Budgets{
+func (b Budgets) Limits() install.Budgets {
+	return install.Budgets{
 		Attempts: b.Attempts, MinRebootInterval: b.MinRebootInterval, BootTimeout: b.BootTimeout,
 		InstallTimeout: b.InstallTimeout, ReadyTimeout: b.ReadyTimeout,
 	}
@@ -154,7 +154,7 @@ func Default() File {
 		Power:     Power{Parallel: 8, Window: 10 * time.Second, Jitter: 2 * time.Second, RackLabel: "rack"},
 		Budgets:   Budgets{Attempts: 3, RebootsPerDay: daemon.DefaultRebootsPerDay, MinRebootInterval: 5 * time.Minute, BootTimeout: 15 * time.Minute, InstallTimeout: 30 * time.Minute, ReadyTimeout: 15 * time.Minute},
 		Serve:     Serve{ProbeInterval: daemon.DefaultProbeInterval},
-		Talos:     Talos{Delivery: string(provisioner.DeliverByAPI)},
+		Talos:     Talos{Delivery: string(install.DeliverByAPI)},
 		Upgrade:   cluster.DefaultConfig(),
 		Backup:    cluster.DefaultBackupConfig(),
 	}

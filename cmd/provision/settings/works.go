@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/util/platform"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/pxe"
 	"github.com/talos-provision/provision/pxe/dhcp"
@@ -25,7 +25,7 @@ func (c *File) Works() error {
 	if err := pxe.CheckIPXEDir(c.IPXEDir); err != nil {
 		return err
 	}
-	if _, err := provisioner.ParseDelivery(c.Talos.Delivery); err != nil {
+	if _, err := install.ParseDelivery(c.Talos.Delivery); err != nil {
 		return err
 	}
 	if c.Network.Address.Unmap().Is6() && c.DHCP.Mode != ModeOff {

@@ -114,7 +114,7 @@ func Events(root string) ([]byte, error) {
 		Backups         []Constant
 		Causes, DHCP    []term
 	}
-	record, failure := filepath.Join(root, "provisioner/store/record.go"), filepath.Join(root, "provisioner/failure.go")
+	record, failure := filepath.Join(root, "provisioner/store/record.go"), filepath.Join(root, "provisioner/install/failure.go")
 	var errEvent, errProgress, errCauses, errDHCP, errBackups error
 	page.Event, errEvent = Fields(record, "Event")
 	page.Progress, errProgress = Fields(record, "Progress")

@@ -3,7 +3,7 @@ package reference
 import (
 	"fmt"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 )
 
 const movesPage = `# State transitions
@@ -16,5 +16,5 @@ These are the only allowed transitions between [installation states](events.md#i
 
 // Moves returns the page about the state machine of an installation.
 func Moves(string) ([]byte, error) {
-	return fmt.Appendf(nil, "%s%s\n```mermaid\n%s```\n", movesPage, provisioner.MovesTable(), provisioner.Diagram()), nil
+	return fmt.Appendf(nil, "%s%s\n```mermaid\n%s```\n", movesPage, install.MovesTable(), install.Diagram()), nil
 }

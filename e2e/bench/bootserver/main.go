@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe"
 	"github.com/talos-provision/provision/pxe/assets"
@@ -75,7 +75,7 @@ func (s settings) services() (*pxe.Services, error) {
 	if err != nil {
 		return nil, err
 	}
-	controller, err := provisioner.New(provisioner.Options{Inventory: provisioner.Inventory{Nodes: inventoryOf(s.nodes)}, Dial: noBMC, Prober: talos.Prober{}})
+	controller, err := install.New(install.Options{Inventory: install.Inventory{Nodes: inventoryOf(s.nodes)}, Dial: noBMC, Prober: talos.Prober{}})
 	if err != nil {
 		return nil, err
 	}
@@ -122,6 +122,6 @@ func inventoryOf(n int) []inventory.Node {
 	return nodes
 }
 
-func noBMC(context.Context, inventory.Node) (provisioner.BMC, error) {
+func noBMC(context.Context, inventory.Node) (install.BMC, error) {
 	return nil, errors.New("a benchmark has no BMCs")
 }

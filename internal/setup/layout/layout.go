@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner"
 	"github.com/talos-provision/provision/provisioner/discovery"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -60,7 +60,7 @@ func New(tree *inventory.Tree, name string, records []store.Node) *Layout {
 			r := known[n.Name]
 			l.Nodes = append(l.Nodes, &Node{
 				Node: n, before: n, Hardware: r.Hardware, Installed: r.ConfiguredBy != "",
-				bootMAC: r.BootMAC, diskRefused: provisioner.Cause(r.Cause) == provisioner.CauseInstallDisk,
+				bootMAC: r.BootMAC, diskRefused: install.Cause(r.Cause) == install.CauseInstallDisk,
 			})
 		}
 	}

@@ -22,7 +22,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -59,7 +59,7 @@ type Options struct {
 	// Leases returns the addresses that our DHCP gave to each MAC. It may be nil.
 	Leases func() map[string][]netip.Addr
 	// Controller boots nodes from the network. Pull downloads their boot files before that.
-	Controller *provisioner.Controller
+	Controller *install.Controller
 	Pull       func(context.Context, []inventory.Node) error
 	// Publish gets every event after it was stored.
 	Publish func(store.Event)

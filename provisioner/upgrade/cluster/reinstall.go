@@ -19,7 +19,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
 
-// ReinstallGuards returns the value for provisioner.Inventory.Guards. options returns the Options of a cluster.
+// ReinstallGuards returns the value for install.Inventory.Guards. options returns the Options of a cluster.
 func ReinstallGuards(options func(cluster string) Options) reinstall.Source {
 	var newest atomic.Pointer[inventory.Tree] // it stays in use while the inventory has errors
 	return func(ctx context.Context, q reinstall.Query) (reinstall.Guards, error) {

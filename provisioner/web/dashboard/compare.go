@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -186,7 +186,7 @@ func identifiedBy(key identity.Key, known, reported identity.Facts) evidence {
 		identity.KeyBoardSerial: reported.BoardSerial, identity.KeyUUID: reported.UUID, identity.KeyMAC: strings.Join(reported.MACs, ", "),
 	}
 	switch key {
-	case provisioner.ByBMCAddress:
+	case install.ByBMCAddress:
 		return evidence{"Identified as this node", "by its BMC address only: nothing that the BMC reports was known before", ""}
 	case identity.KeySerial, identity.KeyChassisSerial:
 		return evidence{"Identified as this node", "by its serial " + cmp.Or(known.Serial, reported.Serial), "same"}

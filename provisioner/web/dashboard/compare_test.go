@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
@@ -83,7 +83,7 @@ func TestANodesPageClaimsNoMoreOfAMachineThanIsKnown(t *testing.T) {
 	}{
 		"Identified as this node : by its serial BRD0002":             {identity.KeySerial, identity.Facts{Serial: "BRD0002"}},
 		"Identified as this node : by its serial CHS0001":             {identity.KeySerial, identity.Facts{}},
-		"Identified as this node : by its BMC address only: ":         {provisioner.ByBMCAddress, identity.Facts{}},
+		"Identified as this node : by its BMC address only: ":         {install.ByBMCAddress, identity.Facts{}},
 		"Distinguished from all others : by its board serial BRD0002": {identity.KeyBoardSerial, identity.Facts{BoardSerial: "BRD0002"}},
 	} {
 		data := dashboardtest.Data{

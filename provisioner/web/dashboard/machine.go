@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -115,8 +115,8 @@ func (n nodeRow) toInstall() bool {
 	case n.Record == nil:
 		return n.talos.Value == "" && !n.Health.Member // otherwise it was adopted
 	case state.GivenUp():
-		return r.Cause != "" && r.Cause != string(provisioner.CauseConfigured)
+		return r.Cause != "" && r.Cause != string(install.CauseConfigured)
 	default:
-		return state.Standing() != lifecycle.Done && !provisioner.Ended(*r, provisioner.Goal(r.Goal))
+		return state.Standing() != lifecycle.Done && !install.Ended(*r, install.Goal(r.Goal))
 	}
 }

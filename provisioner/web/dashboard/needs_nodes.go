@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -71,14 +71,14 @@ func (n nodeRow) stateNeed(now *snapshot) need {
 		return need{}
 	case state.GivenUp():
 		return n.failureNeed(now)
-	case state == lifecycle.Installed && provisioner.Ended(*r, provisioner.UntilReady):
+	case state == lifecycle.Installed && install.Ended(*r, install.UntilReady):
 		return need{
 			Kind: needPerson, Cause: "the cluster has no CNI", Places: n.with(n.retry(now)),
 			Remedy: "install one, with the kubeconfig of `provision cluster kubeconfig`; the command then follows the nodes to Ready",
 		}
 	case n.leftByItsRun(now):
 		return need{Kind: needHeld, Cause: "the run was stopped before these nodes were done", Remedy: "resume the run", Places: n.with(n.retry(now))}
-	case provisioner.AsksPerson(*r):
+	case install.AsksPerson(*r):
 		return need{Kind: needPerson, Cause: "no BMC can power the machine on", Remedy: r.Message, Places: n.with(action{})}
 	case n.Late():
 		return need{Kind: needLate, Cause: n.Job().Text + ", which usually takes " + usually(r.Usual.Seconds), Remedy: "check the machine's console", Places: n.with(action{})}
@@ -94,12 +94,12 @@ func (n nodeRow) failureNeed(now *snapshot) need {
 	if r.State == string(lifecycle.Held) {
 		f.Kind = needHeld
 	}
-	switch cause := provisioner.Cause(r.Cause); {
-	case cause == provisioner.CauseHeld:
+	switch cause := install.Cause(r.Cause); {
+	case cause == install.CauseHeld:
 		f.Cause, f.Detail, f.Remedy = "skipped for a hold that has been released", "", "retry them"
 	case cause == "": // a rollout has given it up, and no installation
 		a = action{verb: verbPlan}
-	case f.Kind == needHeld && cause != provisioner.CauseTooManyFailures:
+	case f.Kind == needHeld && cause != install.CauseTooManyFailures:
 		a = action{verb: verbPlan, until: a.until}
 	}
 	f.Places = n.with(a)
@@ -114,7 +114,7 @@ func (n nodeRow) retry(now *snapshot) action {
 
 // leftByItsRun reports whether the node's run has ended while the node was on its way.
 func (n nodeRow) leftByItsRun(now *snapshot) bool {
-	return !now.runOf(n).Finished.IsZero() && !provisioner.Ended(*n.record(), provisioner.Goal(n.record().Goal))
+	return !now.runOf(n).Finished.IsZero() && !install.Ended(*n.record(), install.Goal(n.record().Goal))
 }
 
 // runOf returns the run that worked on a node last, or the zero run if the daemon does not list it.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -47,8 +47,8 @@ func (n nodeRow) listed() *web.InventoryNode { return cmp.Or(n.Inventory, &web.I
 
 // HeldByHold reports whether the node's state only says that it is on hold.
 func (n nodeRow) HeldByHold() bool {
-	cause := provisioner.Cause(n.record().Cause)
-	return n.Hold != nil && groupOf(n.State()) == groupHeld && (cause == provisioner.CauseHeld || cause == "")
+	cause := install.Cause(n.record().Cause)
+	return n.Hold != nil && groupOf(n.State()) == groupHeld && (cause == install.CauseHeld || cause == "")
 }
 
 // State returns the node's last known state, or noState.

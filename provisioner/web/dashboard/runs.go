@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -128,7 +128,7 @@ type runData struct {
 	MaxFailures string
 	Nodes       []nodeRow // at most pageSize, those that need a person first
 	More        int       // nodes that are not in Nodes
-	Skipped     []provisioner.PlanNode
+	Skipped     []install.PlanNode
 	Upgrade     []rolloutNode
 	Viewer      Viewer
 	Commit      store.PastCommit

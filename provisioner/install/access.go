@@ -1,0 +1,82 @@
+package install
+
+import (
+	"context"
+	"errors"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// renderedConfig is a result of Configs.Render.
+type renderedConfig struct {
+	config machineconfig.Config
+	has    bool
+	err    error
+}
+
+// configOf returns the machine config of a node. It makes each config once, so that editing a file
+// has no effect on a run that has begun.
+func (c *Controller) configOf(n inventory.Node) (machineconfig.Config, bool, error) {
+	c.mu.Lock()
+	configs := c.inventory.Configs
+	r, known := c.configs[n.ID()]
+	c.mu.Unlock()
+	if configs == nil {
+		return machineconfig.Config{}, false, nil
+	}
+	if !known {
+		r.config, r.has, r.err = configs.Render(n)
+		c.mu.Lock()
+		c.configs[n.ID()] = r
+		c.mu.Unlock()
+	}
+	return r.config, r.has, r.err
+}
+
+// access returns what reaches the configured nodes of the node's cluster. It returns nil if the
+// inventory names no talosconfig.
+func (c *Controller) access(n inventory.Node) (Admin, error) {
+	access := c.current().Access
+	if access == nil {
+		return nil, nil //nolint:nilnil // a missing talosconfig is no error, because a cluster that ends in maintenance needs none
+	}
+	return access(n, func(observed identity.Facts) error {
+		if c.fleet.IsNode(n, observed) {
+			return nil
+		}
+		return failed(CauseWrongMachine, "the machine that responds is not %s: %s", n.Name, c.fleet.Match(observed).Reason)
+	})
+}
+
+// adminOf is like access, but never returns nil. Without access, the result answers every call with
+// an error. Use it if the plan has checked the access, or if no answer is acceptable.
+func (c *Controller) adminOf(n inventory.Node) Admin {
+	admin, err := c.access(n)
+	switch {
+	case err != nil:
+		return noAccess{err}
+	case admin == nil:
+		return noAccess{errors.New("the inventory has no talosconfig for this node")}
+	}
+	return admin
+}
+
+// noAccess is an Admin that answers every call with an error.
+type noAccess struct{ err error }
+
+func (a noAccess) Inspect(context.Context, string) talos.Running { return talos.Running{Err: a.err} }
+func (a noAccess) EtcdMembers(context.Context, string) ([]talos.Member, error) {
+	return nil, a.err
+}
+func (a noAccess) EtcdStatus(context.Context, string) (talos.MemberStatus, error) {
+	return talos.MemberStatus{}, a.err
+}
+func (a noAccess) EtcdAlarms(context.Context, string) ([]talos.Alarm, error) { return nil, a.err }
+func (a noAccess) EtcdRemove(context.Context, string, uint64) error          { return a.err }
+func (a noAccess) Disks(context.Context, string) ([]talos.Disk, error)       { return nil, a.err }
+func (a noAccess) LastWords(context.Context, string) (string, error)         { return "", a.err }
+func (a noAccess) KernelLog(context.Context, string) ([]string, error)       { return nil, a.err }
+func (a noAccess) Bootstrap(context.Context, string) error                   { return a.err }

@@ -1,0 +1,279 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/cluster/restore"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// bootstrap bootstraps the etcd of a new cluster if this node must begin, and if it is proven that
+// the cluster has no etcd member anywhere (I6). A second bootstrap would split the nodes into two
+// clusters.
+func (n *node) bootstrap(ctx context.Context) error {
+	n.bootstrapWaits = ""
+	if !n.config.ControlPlane() || n.bootstrapped || n.c.bootstrapper(n.Cluster) != n {
+		return nil
+	}
+	if waits, err := n.claimBootstrap(ctx); err != nil || waits != "" {
+		n.bootstrapWaits = waits
+		return err
+	}
+	found, err := n.c.census(ctx, n.run.observer, n.Node)
+	switch {
+	case err != nil:
+		return err
+	case found.member != "":
+		defer n.releaseBootstrap(ctx)
+		return n.noteEtcd() // the cluster exists, and this node joins it
+	case found.doubt != "":
+		n.bootstrapWaits = found.doubt
+		return nil
+	}
+	if err := n.authorizeBootstrap(); err != nil {
+		return err
+	}
+	if step(n.snapshot().Step) != stepBootstrapping {
+		if err := n.saveTransition(transition{State: Installed, Step: stepBootstrapping, Message: "bootstrapping etcd: every control plane of the cluster is waiting for it"}); err != nil {
+			return err
+		}
+	}
+	m, err := n.observe(ctx, observation.Target{})
+	if err != nil {
+		return err
+	}
+	m.Etcd.Empty = observation.Yes
+	permit, refusals := preflight.Check(m, preflight.Bootstrap, preflight.Consent{})
+	if refusals != nil {
+		n.bootstrapWaits = refusals[0].Text
+		return nil
+	}
+	if err := n.openSteps(); err != nil {
+		return err
+	}
+	err = permit.Bootstrap(ctx, n.admin)
+	switch {
+	case err == nil, errors.Is(err, talos.ErrAlreadyBootstrapped):
+		return n.noteEtcd() // the claim is kept until the node is Ready, because others see no etcd member before
+	case ctx.Err() != nil:
+		return ctx.Err()
+	}
+	// The node is asked again at the next poll. Talos refuses a second bootstrap of the same node.
+	n.bootstrapWaits = fmt.Sprintf("asking %s to bootstrap: %v", n.Name, err)
+	return nil
+}
+
+// authorizeBootstrap returns the failure that holds the node, unless the approved plan has this bootstrap (I18, I22).
+func (n *node) authorizeBootstrap() error {
+	cluster, err := n.c.registry().Identify(n.Cluster)
+	if err != nil || n.run.approval().Etcd.Allows(cluster.EtcdSince) {
+		return stateFailure(cluster, err)
+	}
+	f := held(CauseBootstrap, "no control plane of %s has an etcd, and the approved plan does not bootstrap an empty one", n.Cluster)
+	f.Hint = restoreHint(n.Cluster, false)
+	return f
+}
+
+// noteEtcd ends the node's attempts to bootstrap, and lets the steps begin.
+func (n *node) noteEtcd() error {
+	if err := stateFailure(n.c.registry().NoteEtcd(n.Cluster)); err != nil {
+		return err
+	}
+	n.bootstrapped = true
+	n.run.steps.etcdExists()
+	return nil
+}
+
+// bootstrapRight is the key of the claim that lets one controller bootstrap a cluster. Several
+// controllers may work on the same cluster. No node can have this name.
+const bootstrapRight = "(etcd bootstrap)"
+
+// claimBootstrap takes the right to bootstrap the cluster, before its control planes are asked. If
+// another controller has the right, waits says so.
+func (n *node) claimBootstrap(ctx context.Context) (waits string, err error) {
+	if n.bootstrapClaim != nil {
+		return "", nil
+	}
+	claim, err := n.c.opts.Store.Claim(ctx, []string{n.Cluster + "/" + bootstrapRight}, "bootstrap etcd on "+n.Name)
+	switch {
+	case errors.Is(err, store.ErrClaimed):
+		return fmt.Sprintf("another controller may be bootstrapping the cluster: %v", err), nil
+	case ctx.Err() != nil:
+		return "", ctx.Err()
+	case err != nil:
+		return "", &lifecycle.StoreError{Err: err}
+	}
+	n.bootstrapClaim = claim
+	return "", nil
+}
+
+// releaseBootstrap gives the right to bootstrap back, if the node has it.
+func (n *node) releaseBootstrap(ctx context.Context) {
+	if n.bootstrapClaim == nil {
+		return
+	}
+	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), claimTimeout)
+	defer cancel()
+	if err := n.bootstrapClaim.Release(bounded); err != nil {
+		n.c.opts.Log.Warn("the cluster bootstrap lock could not be released; it will expire", "node", n.ID(), "error", err)
+	}
+	n.bootstrapClaim = nil
+}
+
+// bootstrapper returns the only node of a run that may bootstrap the cluster. This is the node that
+// has begun to, or else the first control plane that was not given up.
+func (c *Controller) bootstrapper(cluster string) *node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var first *node
+	for _, n := range c.nodes {
+		record := n.snapshot()
+		if n.Cluster != cluster || !n.config.ControlPlane() || State(record.State).GivenUp() {
+			continue
+		}
+		if step(record.Step) == stepBootstrapping {
+			return n
+		}
+		if first == nil || n.Name < first.Name {
+			first = n
+		}
+	}
+	return first
+}
+
+// etcdCensus is what the control planes of a cluster report about etcd.
+type etcdCensus struct {
+	// member is a node whose etcd runs, so the cluster exists.
+	member string
+	// doubt says why it is not proven yet that no member exists anywhere.
+	doubt string
+}
+
+// census asks every control plane of the inventory, also those that are not part of the run. A
+// silent one may have the cluster's data.
+func (c *Controller) census(ctx context.Context, observer *observation.Observer, first inventory.Node) (etcdCensus, error) {
+	if err := restore.Refuse(c.registry(), first.Cluster); err != nil { // all control planes are empty in the middle of one
+		return etcdCensus{doubt: err.Error()}, nil //nolint:nilerr // the node waits for its end
+	}
+	var found etcdCensus
+	for _, n := range c.current().of(first.Cluster) {
+		config, has, err := c.configOf(n)
+		if len(machineconfig.Lacking(n, config)) > 0 && outsideEtcd(ctx, observer, n) {
+			continue
+		}
+		if err != nil {
+			found.doubt = fmt.Sprintf("it is unknown whether %s is a control plane: %v", n.Name, err)
+			continue
+		}
+		if !has || !config.ControlPlane() {
+			continue
+		}
+		member, doubt := c.askEtcd(ctx, observer, n)
+		if err := ctx.Err(); err != nil {
+			return etcdCensus{}, err
+		}
+		if member {
+			return etcdCensus{member: n.Name}, nil
+		}
+		if doubt != "" {
+			found.doubt = doubt
+		}
+	}
+	if found.doubt != "" {
+		return found, nil
+	}
+	if other := observer.StrangeControlPlane(ctx, first); other != "" {
+		name, _, _ := strings.Cut(other, " ")
+		found.doubt = fmt.Sprintf("the cluster lists the control plane %s, which is not in the inventory and may hold the cluster's data: if it is lost for good, "+
+			"end this run with `provision stop --cluster %[2]s`, and run `provision cluster restore %[2]s --lost %s`", other, first.Cluster, name)
+	}
+	return found, ctx.Err()
+}
+
+// askEtcd reports whether etcd runs on a control plane. If this is not known, doubt says why.
+func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer, inventoried inventory.Node) (member bool, doubt string) {
+	name, fresh := inventoried.Name, false
+	// A restore has given up the data of a stale machine, which is kept off. It only counts if it responds.
+	stale := observer.Known.Find(inventoried, identity.Facts{}).Stale != nil
+	if n := c.lookup(inventoried.ID()); n != nil {
+		record := n.snapshot()
+		state := State(record.State)
+		switch {
+		case state == Configured, state == Maintenance, waitsForPower(state), state.InFlight():
+			return false, fmt.Sprintf("control plane %s is still %s", name, state)
+		case state.GivenUp() && step(record.Step) == stepBootstrapping:
+			// It may have bootstrapped, and only the node itself can tell.
+		case state.GivenUp() && record.SeenInMaintenance:
+			return false, "" // it was in maintenance in this run, so it is no etcd member
+		case state.GivenUp() && !stale:
+			return false, fmt.Sprintf("control plane %s is %s, and may hold the data of an earlier cluster: repair it and retry, or remove it from the inventory", name, state)
+		}
+		fresh, stale = record.SeenInMaintenance, stale && !record.SeenInMaintenance // this run has wiped it, and it may have a new etcd
+	}
+	for _, host := range c.hostsOf(ctx, observer, inventoried) {
+		running := c.adminOf(inventoried).Inspect(ctx, host)
+		if !running.Reached {
+			continue
+		}
+		if running.Etcd.Waiting {
+			return false, mayHaveData(ctx, c.adminOf(inventoried), name, host, fresh)
+		}
+		members, err := c.adminOf(inventoried).EtcdMembers(ctx, host)
+		if err == nil && len(members) > 0 {
+			return true, ""
+		}
+		return false, notWaiting(inventoried, running)
+	}
+	if stale {
+		return false, ""
+	}
+	return false, fmt.Sprintf("control plane %s does not respond, and may hold the cluster's data: start it, or remove it from the inventory", name)
+}
+
+// notWaiting says why the etcd of a control plane neither waits for a bootstrap nor has members.
+func notWaiting(n inventory.Node, r talos.Running) string {
+	if slices.ContainsFunc(r.Unmet, func(unmet string) bool { return strings.HasPrefix(unmet, "time: ") }) {
+		server := "its NTP server"
+		if n.NTP != "" {
+			server = "the NTP server " + n.NTP + " (`ntp`)"
+		}
+		return fmt.Sprintf("etcd on control plane %s is waiting for time sync: the node cannot reach %s", n.Name, server)
+	}
+	return fmt.Sprintf("etcd on control plane %s is %q, neither waiting for a bootstrap nor a member: %s", n.Name, r.Etcd.State, cmp.Or(r.Etcd.Message, "Talos reports no details"))
+}
+
+// etcdReader is an Admin that can look at the data of a control plane's etcd.
+type etcdReader interface {
+	EtcdEmpty(ctx context.Context, host string) (bool, error)
+}
+
+var _ etcdReader = talos.Admin{}
+
+// mayHaveData says why an etcd that seems to wait for a bootstrap may have data, or returns "". It looks
+// the same while it pulls its image. fresh means that this run has seen the node in maintenance.
+func mayHaveData(ctx context.Context, admin Admin, name, host string, fresh bool) string {
+	empty, err := fresh, error(nil)
+	if reader, reads := admin.(etcdReader); reads {
+		empty, err = reader.EtcdEmpty(ctx, host)
+	}
+	switch {
+	case fresh && errors.Is(err, talos.ErrNotSupported), fresh && errors.Is(err, talos.ErrNotAuthorized): // nothing better is to be had
+	case err != nil:
+		return fmt.Sprintf("it is unknown whether etcd on control plane %s has data: %v", name, err)
+	case !empty:
+		return fmt.Sprintf("etcd on control plane %s is preparing and not yet confirmed empty: it may be pulling its image", name)
+	}
+	return ""
+}

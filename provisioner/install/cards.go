@@ -1,0 +1,152 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/commandline"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/pxe/httpboot"
+)
+
+// linkLister is a Prober or an Admin that can list the links of a node.
+type linkLister interface {
+	Links(ctx context.Context, host string) ([]talos.Link, error)
+}
+
+var _, _ linkLister = talos.Prober{}, talos.Admin{}
+
+const cardsHint = "fix interface or bond.members in the inventory, or the links of the machine config, using the list above; if a NIC has no carrier, check its cable"
+
+// argsFor returns the kernel arguments for the card that asks for the install script, and notes
+// that card.
+func (n *node) argsFor(r httpboot.Request) (string, error) {
+	if len(r.Facts.MACs) > 0 && !r.Head && !r.Firmware { // the MAC in a firmware's URL may be one that we chose
+		n.noteBootMAC(r.Facts.MACs[0])
+	}
+	if w, _ := n.Network(); !w.NeedsBootCard() {
+		return n.args, nil
+	}
+	booted := n.BootedFrom(n.bootMAC())
+	if n.bootedOver {
+		booted.IP = "" // the config on its disk has the network, and may use another card or a bond
+	}
+	return booted.BootCommandLine()
+}
+
+// noteBootMAC notes the card that booted. The next update stores it.
+func (n *node) noteBootMAC(mac string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.newBootMAC = identity.NormalizeMAC(mac)
+}
+
+// bootMAC returns the MAC of the card that booted last, in any run, or "".
+func (n *node) bootMAC() string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return cmp.Or(n.newBootMAC, n.record.BootMAC)
+}
+
+// configToSend returns the machine config for the card that booted.
+func (n *node) configToSend() (machineconfig.Config, error) {
+	config, err := n.config.BootedFrom(n.bootMAC())
+	if err != nil {
+		return config, failed(CauseMachineConfig, "%w", err)
+	}
+	return config, nil
+}
+
+// checkArgs returns a failure if a script cannot carry the command line with what a run adds to it.
+func (c *Controller) checkArgs(p PlanNode) *Failure {
+	// Every MAC and every token takes the same room.
+	args, err := p.node.BootedFrom("02:00:00:00:00:01").BootCommandLine()
+	var added string
+	switch {
+	case c.fetchesConfig(p.node, p.Until): // it is longer than wipeArg, and no boot has both
+		added = httpboot.ConfigArg + httpboot.ConfigURL(c.opts.BootURL, rand.Text())
+	case p.Reinstall:
+		added = wipeArg
+	}
+	if err == nil {
+		_, err = commandline.InScript(args + " " + added)
+	}
+	if err != nil {
+		return failed(CauseArguments, "%w", err)
+	}
+	return nil
+}
+
+// checkCards compares the machine config with the links of the node in maintenance. It returns the
+// config for the card that booted.
+func (n *node) checkCards(ctx context.Context, host string) (config machineconfig.Config, warnings []string, err error) {
+	lister, lists := n.c.opts.Prober.(linkLister)
+	if !lists {
+		config, err = n.configToSend()
+		return config, nil, err
+	}
+	links, err := lister.Links(ctx, host)
+	if err != nil {
+		return config, nil, failed(CauseTalos, "read the links of the machine at %s: %w", host, err)
+	}
+	mac := bootCard(n.Node, n.bootMAC(), host, links)
+	if config, err = n.config.BootedFrom(mac); err != nil {
+		return config, nil, failed(CauseMachineConfig, "%w", err)
+	}
+	if warnings, err = config.CheckLinks(n.IP, links); err != nil {
+		return config, nil, &Failure{Cause: CauseMachineConfig, Err: fmt.Errorf("%s: %w", n.diskNote(), err), Hint: cardsHint}
+	}
+	n.noteBootMAC(mac)
+	return config, warnings, nil
+}
+
+// checkCardsBeforeWipe compares a machine config with the links of the installation that is to be
+// wiped (I12).
+func (c *Controller) checkCardsBeforeWipe(ctx context.Context, n inventory.Node, config machineconfig.Config, m *observation.Machine) (refusal *Failure, unknown string) {
+	lister, lists := c.adminOf(n).(linkLister)
+	if !lists {
+		return nil, ""
+	}
+	links, err := lister.Links(ctx, m.Host)
+	if err != nil {
+		return nil, fmt.Sprintf("its NICs cannot be checked in advance: %v", err)
+	}
+	if config, err = config.BootedFrom(bootCard(n, m.Record.BootMAC, m.Host, links)); err == nil {
+		_, err = config.CheckLinks(n.IP, links)
+	}
+	if err != nil {
+		refusal = held(CauseMachineConfig, "it was not wiped, because it would have no network afterwards: %w", err)
+		refusal.Hint = cardsHint
+	}
+	return refusal, ""
+}
+
+// bootCard returns the MAC of the card that booted. noted is the card that asked for a script, if
+// any did: a virtual medium needs none, and a machine may be found in maintenance. Then it is the
+// card at which the machine answers, or else one with a carrier.
+func bootCard(n inventory.Node, noted, host string, links []talos.Link) string {
+	address, _ := netip.ParseAddr(host) // no link has the zero address
+	for _, is := range []func(talos.Link) bool{
+		func(l talos.Link) bool { return l.MAC == noted },
+		func(l talos.Link) bool { return slices.Contains(l.Addresses, address) },
+		func(l talos.Link) bool { // the USB link to the BMC has a carrier too
+			return slices.ContainsFunc(n.MACs, func(mac string) bool { return identity.NormalizeMAC(mac) == l.MAC })
+		},
+		func(talos.Link) bool { return true },
+	} {
+		for _, l := range links {
+			if l.Physical && l.Carrier && l.MAC != "" && is(l) {
+				return l.MAC
+			}
+		}
+	}
+	return noted
+}

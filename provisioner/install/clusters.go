@@ -1,0 +1,25 @@
+package install
+
+import (
+	"github.com/talos-provision/provision/internal/cluster/clusters"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// registry returns the cluster records for the present inventory.
+func (c *Controller) registry() clusters.Registry {
+	current := c.current()
+	return clusters.Registry{State: c.opts.Store, Folder: current.Folder, Nodes: current.Nodes, Identity: func(nodes []inventory.Node) record.Identity {
+		return clusters.ReadIdentity(machineconfig.Source{Inventory: current.Folder}, nodes, c.configOf)
+	}}
+}
+
+// stateFailure turns the result of a change of a record into the error that ends a run.
+func stateFailure(_ record.Cluster, err error) error {
+	if err != nil {
+		return &lifecycle.StoreError{Err: err}
+	}
+	return nil
+}

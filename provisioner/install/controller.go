@@ -1,0 +1,246 @@
+// Package install is the installer. It plans what a run would do to each node. It then takes
+// every node from state to state until the Talos at its address is up and is proven to run on the
+// right machine.
+//
+// Plan (plan.go) observes every node and decides about it (judge.go). Run (run.go) stores
+// these decisions (addnodes.go) and starts a goroutine for each node (node.go). The states and
+// their handlers are in moves.go. The boot services report what they see (observe.go) and ask what
+// a machine may boot (director.go). Every step that switches or wipes a machine needs a permit
+// (permit.go).
+//
+// Notes such as (I1) name the rule that a piece of code keeps. docs/architecture.md lists these rules.
+package install
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/jobs/bootstrap"
+	"github.com/talos-provision/provision/internal/jobs/reinstall"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/outlet"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/pxe/tftp"
+)
+
+// BMC is what the controller needs from the BMC of a node. *bmc.Client implements it.
+type BMC interface {
+	Identify(ctx context.Context) (bmc.Identity, error)
+	Arm(ctx context.Context, r bmc.BootRequest) (bmc.BootOverride, error)
+	Disarm(ctx context.Context) error
+	BootOverride(ctx context.Context) (bmc.BootOverride, error)
+	PowerOff(ctx context.Context) error
+	PowerOn(ctx context.Context) error
+	Close(ctx context.Context) error
+}
+
+// Dialer logs in to the BMC of a node. The caller closes the result.
+type Dialer func(ctx context.Context, n inventory.Node) (BMC, error)
+
+// Prober asks the Talos API of a host without a certificate. talos.Prober implements it.
+type Prober interface {
+	Probe(ctx context.Context, host string) talos.Observation
+	Disks(ctx context.Context, host string) ([]talos.Disk, error)
+	// Apply sends a machine config. With dryRun, Talos only checks it. Before, confirm must accept
+	// the machine at the other end of the same connection (I5).
+	Apply(ctx context.Context, host string, config []byte, dryRun bool, confirm func(talos.Observation) error) (talos.Applied, error)
+	// MaintenanceLog returns the newest lines of the kernel log of a node in maintenance. confirm
+	// is the same as for Apply.
+	MaintenanceLog(ctx context.Context, host string, confirm func(talos.Observation) error) ([]string, error)
+}
+
+// Admin asks and changes nodes that have a machine config. It uses the client certificate of their
+// cluster. talos.Admin implements it.
+type Admin interface {
+	Inspect(ctx context.Context, host string) talos.Running
+	Disks(ctx context.Context, host string) ([]talos.Disk, error)
+	// KernelLog returns the newest lines of a node's kernel log.
+	KernelLog(ctx context.Context, host string) ([]string, error)
+	// LastWords returns the last lines that Talos wrote to the kernel log of the node, errors
+	// first.
+	LastWords(ctx context.Context, host string) (string, error)
+	upgrade.EtcdAPI
+	// EtcdRemove asks the etcd member on a host to remove another member permanently.
+	EtcdRemove(ctx context.Context, host string, member uint64) error
+	Bootstrap(ctx context.Context, host string) error
+}
+
+// Configs makes the machine config of a node. The result is false if the node has none.
+// machineconfig.Source implements it.
+type Configs interface {
+	Render(n inventory.Node) (machineconfig.Config, bool, error)
+}
+
+// Inventory is one generation of the inventory files.
+type Inventory struct {
+	// Nodes are the nodes of all clusters, because machines are identified over all of them (I1).
+	Nodes []inventory.Node
+	// Folder is where their files are. The paths of bootstrap steps begin there.
+	Folder string
+	// Configs makes the machine configs. If it is nil, no node has one.
+	Configs Configs
+	// Access returns what reaches the configured nodes of n's cluster. It returns nil without an
+	// error if the inventory names no talosconfig. Calls that change a machine first ask confirm,
+	// over the same connection, whether the machine is the node (I5).
+	Access func(n inventory.Node, confirm func(identity.Facts) error) (Admin, error)
+	// Guards returns what protects the working nodes of a cluster. Package host sets it. It is nil in all generations, or
+	// in none. Then nothing delays a reinstallation.
+	Guards reinstall.Source
+	// NewestSnapshot returns the location of an etcd backup that may be a cluster's, or "". It may be nil.
+	NewestSnapshot func(ctx context.Context, cluster string) (string, error)
+}
+
+// Options are what a Controller works with. Dial and Prober are required. Run also needs Store, and
+// Plan uses it to find an interrupted run.
+type Options struct {
+	// Inventory is the first generation. SetInventory replaces it.
+	Inventory Inventory
+	// BootURL is the HTTP address of the boot services, such as http://10.0.0.1:8080. It is needed
+	// for BMCs that get a URI, with bmc.boot uefi-http and virtual-media.
+	BootURL string
+	Dial    Dialer
+	Prober  Prober
+	// Outlets has the power drivers of provision.yaml. It may be nil.
+	Outlets *outlet.Set
+	// Delivery is how machine configs reach their nodes. Empty means DeliverByAPI.
+	Delivery Delivery
+	// Site is the value of SiteLabel of the nodes that this controller works on. Empty means all
+	// nodes.
+	Site    string
+	Store   *store.Store
+	Power   Power
+	Budgets Budgets
+	// Leases returns the addresses that our DHCP gave to each MAC, from all valid leases, with the
+	// latest first. A MAC is in lower case with colons. The addresses of nodes without a static
+	// address are found this way after a restart of this process. They also decide who may fetch a
+	// machine config. Leases is nil if another server gives the addresses.
+	Leases func() map[string][]netip.Addr
+	// PollInterval is how often a node is asked. The default is one second. A node whose kernel
+	// starts is asked four times as often, and a node that has not come so far five times less
+	// often.
+	PollInterval time.Duration
+	// OnEvent is called with every stored event, one at a time. It must return soon.
+	OnEvent func(store.Event)
+	// Log gets everything that is not an event. It may be nil.
+	Log *slog.Logger
+}
+
+// SiteLabel is the label that says which site's controller works on a node, if several sites share
+// an inventory.
+const SiteLabel = "site"
+
+// ofOtherSite reports whether the controller of another site works on the node.
+func (c *Controller) ofOtherSite(n inventory.Node) bool {
+	return c.opts.Site != "" && n.Labels[SiteLabel] != c.opts.Site
+}
+
+// minCycleSlots keeps the default power window full while a power cycle takes up to 160 seconds.
+const minCycleSlots = 128
+
+// Controller plans and carries out runs, and decides for the boot services what a machine may boot.
+// Several runs can work at the same time, on different clusters. It is safe for concurrent use.
+type Controller struct {
+	opts  Options
+	fleet *observation.Fleet
+	// powerCycles limits how many nodes begin a power cycle in one window of time. powerOns limits
+	// how many of them are then powered on.
+	powerCycles, powerOns *PowerWindow
+	// cycleSlots limits how many nodes wait for powerCycles or are in their power cycle.
+	cycleSlots *semaphore.Weighted
+	// outletTurn lets one node at a time wait for the machine of an unproven outlet.
+	outletTurn *semaphore.Weighted
+	dhcp       dhcpActivity
+	// silentTFTP is the latest transfer that timed out at an address of no known node.
+	silentTFTP atomic.Pointer[tftp.Transfer]
+	moves      moveSet
+	// saveRecord is Store.Record. Tests replace it, to count records and to let it fail.
+	saveRecord func(store.Node, store.Event, ...store.Machine) error
+	// connectAPI is bootstrap.Connect, except in tests.
+	connectAPI func(kubeconfig []byte) (bootstrap.API, error)
+
+	refreshing sync.Mutex // held by refreshFleet
+	beginning  sync.Mutex // held by beginRun and EndDeparted
+	publishing sync.Mutex // held by publish
+
+	// counting guards earlierCounted, which means that countEarlier has counted the power-ons of earlier processes.
+	counting       sync.Mutex
+	earlierCounted bool
+
+	// mu protects the fields below, and opts.Power and opts.Budgets.
+	mu        sync.Mutex
+	inventory Inventory
+	running   map[string]*run  // the runs that have not ended, by cluster
+	nodes     map[string]*node // the nodes of these runs, by cluster/name
+	// switched are those of these nodes that a power driver may switch.
+	switched []*node
+	// sources are the nodes of the runs by the address that they last used.
+	sources map[netip.Addr]*node
+	// boots are the last noted boots, by cluster/name.
+	boots map[string]notedBoot
+	// etcdTurns has a semaphore for each cluster. It lets one control plane leave etcd at a time.
+	etcdTurns map[string]*semaphore.Weighted
+	// configs are the machine configs that were already made, by cluster/name.
+	configs map[string]renderedConfig
+}
+
+// New makes a controller. It contacts no machine.
+func New(opts Options) (*Controller, error) {
+	if opts.Dial == nil || opts.Prober == nil {
+		return nil, errors.New("create the controller: Dial and Prober are required")
+	}
+	if opts.Log == nil {
+		opts.Log = slog.New(slog.DiscardHandler)
+	}
+	opts.PollInterval = cmp.Or(opts.PollInterval, time.Second)
+	opts.Budgets = opts.Budgets.withDefaults()
+	return &Controller{
+		opts:        opts,
+		fleet:       observation.NewFleet(opts.Inventory.Nodes),
+		powerCycles: NewPowerWindow(opts.Power),
+		powerOns:    NewPowerWindow(opts.Power.steady()),
+		cycleSlots:  semaphore.NewWeighted(int64(max(minCycleSlots, 4*opts.Power.Parallel))),
+		outletTurn:  semaphore.NewWeighted(1),
+		moves:       allowedMoves(),
+		saveRecord:  opts.Store.Record,
+		connectAPI:  bootstrap.Connect,
+
+		inventory: opts.Inventory,
+		running:   map[string]*run{},
+		nodes:     map[string]*node{},
+		sources:   map[netip.Addr]*node{},
+		boots:     map[string]notedBoot{},
+		etcdTurns: map[string]*semaphore.Weighted{},
+		configs:   map[string]renderedConfig{},
+	}, nil
+}
+
+// lookup returns a node by its id. It returns nil if no run works on it.
+func (c *Controller) lookup(id string) *node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.nodes[id]
+}
+
+// publish passes an event that is already stored to OnEvent.
+func (c *Controller) publish(e store.Event) {
+	if c.opts.OnEvent == nil {
+		return
+	}
+	c.publishing.Lock()
+	defer c.publishing.Unlock()
+	c.opts.OnEvent(e)
+}

@@ -1,0 +1,110 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/jobs/diskwipe"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// Data disks are wiped in maintenance, where no pod and no volume uses them. The node's record has them from the plan until they
+// are wiped, and loses them before a machine config is sent. So a run that continues may repeat the wipe, but never on the disks of
+// the new installation (I8, I15).
+
+// usageReader is an Admin or a Prober that can read what is on the disks of a node.
+type usageReader interface {
+	DiskUsage(ctx context.Context, host string) ([]talos.DiskUsage, error)
+}
+
+var (
+	_ usageReader          = talos.Admin{}
+	_ preflight.DiskProber = talos.Prober{}
+)
+
+// readUsage sets either Usage or UsageErr.
+func (c *Controller) readUsage(ctx context.Context, m *observation.Machine) {
+	reader, reads := c.opts.Prober.(usageReader)
+	if m.System != observation.Maintenance {
+		reader, reads = c.adminOf(m.Node).(usageReader)
+	}
+	if !reads || m.System == observation.Silent || m.System == observation.Unproven {
+		m.UsageErr = errors.New("there is no access to its Talos API")
+		return
+	}
+	if usage, err := reader.DiskUsage(ctx, m.Host); err != nil {
+		m.UsageErr = err
+	} else {
+		m.Usage = append([]talos.DiskUsage{}, usage...)
+	}
+}
+
+// consentTo returns a stored wipe, which may be nil, as the preflight takes it.
+func consentTo(w *store.DataWipe) preflight.DataWipe {
+	if w == nil {
+		return preflight.DataWipe{}
+	}
+	return preflight.DataWipe{Method: talos.WipeMethod(w.Method), Disks: w.Disks}
+}
+
+// wipesData reports whether a node is in maintenance, and has data disks left to wipe.
+func wipesData(r store.Node) bool { return State(r.State) == Maintenance && r.DataWipe != nil }
+
+// beforeConfig reports whether an interrupted run has left a node with work to do before its machine config.
+func beforeConfig(r store.Node) bool {
+	return State(r.State).Rank() < Maintenance.Rank() || wipesData(r)
+}
+
+// wipeData is the step of Maintenance that wipes the data disks. Only the client's own limit applies, which follows their size.
+// The node enters Maintenance again, because the checks before its machine config may be hours old by then.
+func (n *node) wipeData(ctx context.Context) (transition, error) {
+	m, err := n.checkVolumes(ctx)
+	if err != nil {
+		return transition{}, err
+	}
+	if n.c.readUsage(ctx, m); ctx.Err() != nil {
+		return transition{}, ctx.Err()
+	}
+	permit, err := n.decide(ctx, m, preflight.WipeData)
+	if err != nil {
+		return transition{}, err
+	}
+	prober, _ := n.c.opts.Prober.(preflight.DiskProber) // the plan depends on it
+	job := diskwipe.Job{State: n.c.opts.Store, Run: n.run.ID, Tell: n.tell}
+	err = job.InPlace(ctx, permit, preflight.InMaintenance(prober, n.checkMachine))
+	switch _, refused := errors.AsType[preflight.Refusal](err); {
+	case err == nil:
+		return transition{State: Maintenance, Message: "is in maintenance mode, and its data disks are wiped", Change: func(r *store.Node) { r.DataWipe = nil }}, nil
+	case ctx.Err() != nil:
+		return transition{}, ctx.Err()
+	case refused, lifecycle.IsStoreError(err):
+		return transition{}, err
+	}
+	return transition{}, &Failure{Cause: CauseVolumes, Err: fmt.Errorf("wipe its data disks: %w", err), Hint: "check the server console, and wait for a wipe that Talos is still doing"}
+}
+
+// commandWithData returns the command that repeats the node's reinstallation with the wipe of its data disks, or "" if it has none left.
+func (n *node) commandWithData() string {
+	w := consentTo(n.snapshot().DataWipe)
+	if w.Method == "" {
+		return ""
+	}
+	return reinstallCommand(n.Node, Request{Until: Goal(n.run.Until), WipeVolumes: n.run.WipeVolumes, WipeDataDisks: w.Method})
+}
+
+// withDataHint adds that command to a failure, because a retry without the flag would keep the disks (I21).
+func (n *node) withDataHint(f *Failure) *Failure {
+	command := n.commandWithData()
+	if command == "" || strings.HasSuffix(f.Advice(), command) {
+		return f
+	}
+	told := *f
+	told.Hint = strings.TrimPrefix(f.Advice()+"; its data disks still need their wipe: "+command, "; ")
+	return &told
+}

@@ -1,0 +1,151 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/jobs/diskwipe"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// judgeData adds the data disks to the decision about a node. Only a request that a person confirms selects any. A daemon goes on
+// with those in the record of the interrupted run (I18).
+func (c *Controller) judgeData(ctx context.Context, p PlanNode, m *observation.Machine, request Request, unfinished string) PlanNode {
+	if p.failure != nil {
+		return p
+	}
+	var left *store.DataWipe
+	if m.Record.Run == unfinished {
+		left = m.Record.DataWipe
+	}
+	resumes := left != nil && p.Action == ActionResume
+	switch {
+	case !p.Reinstall, request.Automatic:
+	case request.Continued && resumes:
+		request.WipeDataDisks = talos.WipeMethod(left.Method)
+		return c.withDataWipe(p, left.Disks, request)
+	case request.Continued, request.WipeDataDisks == "":
+	case resumes && left.Method == string(request.WipeDataDisks):
+		return c.withDataWipe(p, left.Disks, request)
+	case p.awaitsConfig():
+		return c.selectDataDisks(ctx, p, m, request)
+	default:
+		p.Warnings = append(p.Warnings, "its data disks are not wiped, because it was reinstalled already: use `provision wipe`")
+		return p
+	}
+	if left == nil || !p.awaitsConfig() {
+		return p
+	}
+	request.WipeDataDisks = talos.WipeMethod(left.Method)
+	text := fmt.Sprintf("run %s has not finished wiping %s", unfinished, diskwipe.Names(left.Disks))
+	if m.System != observation.Maintenance && State(m.Record.State) != Maintenance { // a hold might leave it off (I6)
+		p.Reason += "; its data disks are no longer wiped"
+		p.Warnings = append(p.Warnings, text+", and this plan keeps them; to wipe them, run "+reinstallCommand(p.node, request))
+		return p
+	}
+	f := held(CauseVolumes, "%s", text)
+	f.Hint = "to keep them as they are, retry; to wipe them, run " + reinstallCommand(p.node, request)
+	return p.refuseData(f)
+}
+
+// awaitsConfig reports whether a machine is in maintenance or on its way there, and no machine config was sent to it.
+func (p PlanNode) awaitsConfig() bool {
+	return p.Action == ActionInstall || p.state == Maintenance || p.Action == ActionResume && beforeConfig(p.record)
+}
+
+// selectDataDisks reads the data disks of a machine, and adds them to its plan if the preflight allows their wipe.
+func (c *Controller) selectDataDisks(ctx context.Context, p PlanNode, observed *observation.Machine, request Request) PlanNode {
+	m := new(*observed)
+	if c.readUsage(ctx, m); m.Usage == nil {
+		return p.refuseData(viaMaintenance(p.node, request, fmt.Errorf("its data disks cannot be read, so the plan cannot name them: %w", m.UsageErr)))
+	}
+	if config, has, err := c.configOf(p.node); has && err == nil && m.System == observation.Maintenance {
+		disk, _ := config.SelectDisk(m.Probe.Disks) // whoever sends the config reports the error
+		m.InstallDisk = disk.DevPath
+	}
+	action, consent := preflight.Reinstall, c.consentOf(p, request)
+	if m.System == observation.Maintenance {
+		action = preflight.WipeData
+	}
+	consent.Data = preflight.DataWipe{Method: request.WipeDataDisks, Disks: preflight.AllDataDisks(m)}
+	if len(consent.Data.Disks) == 0 {
+		p.Reason += "; it has no data disks"
+		return p
+	}
+	if _, refusals := preflight.Check(m, action, consent); refusals != nil {
+		f := failureOf(refusals[0])
+		if refusals[0].Code == preflight.CodeCephLabels {
+			request.WipeDataDisks = talos.WipeZeroes
+			f.Hint = "overwrite its data disks: " + reinstallCommand(p.node, request)
+		}
+		return p.refuseData(f)
+	}
+	return c.withDataWipe(p, consent.Data.Disks, request)
+}
+
+// withDataWipe returns a node whose plan names the disks, or holds it if the run could not wipe them (I12, I16).
+func (c *Controller) withDataWipe(p PlanNode, disks []store.DataDisk, request Request) PlanNode {
+	_, wipes := c.opts.Prober.(preflight.DiskProber)
+	switch {
+	case !wipes || !talos.WipesInMaintenance(p.TalosVersion):
+		f := held(CauseVolumes, "Talos %s cannot wipe data disks in maintenance mode", p.TalosVersion)
+		f.Hint = "omit --wipe-data-disks, and use `provision wipe` once it is installed; or raise its talosVersion"
+		return p.refuseData(f)
+	case cmp.Or(p.state, State(p.record.State)) != Maintenance && c.fetchesConfig(p.node, p.Until):
+		return p.refuseData(viaMaintenance(p.node, request, errors.New("with talos.delivery: url it does not stop in maintenance mode, where data disks are wiped")))
+	case p.Action == ActionDone:
+		p.Action = ActionConfigure
+	}
+	p.DataWipe = &store.DataWipe{Method: string(request.WipeDataDisks), Disks: disks}
+	p.Reason += "; its data disks are wiped with the method " + p.DataWipe.Method
+	for _, d := range disks {
+		p.Destroys = append(p.Destroys, "all of the data disk "+d.String())
+	}
+	w := consentTo(p.DataWipe)
+	if caveat := diskwipe.Caveat(w); caveat != "" {
+		p.Warnings = append(p.Warnings, caveat)
+	}
+	if w.Method == talos.WipeZeroes {
+		away := "it stays in maintenance mode"
+		if p.role == observation.ControlPlane {
+			away += ", and out of etcd,"
+		}
+		p.Warnings = append(p.Warnings, away+" while it wipes "+diskwipe.Describe(w))
+	}
+	return p
+}
+
+// refuseData holds a node because of its data disks. Nothing else is destroyed then.
+func (p PlanNode) refuseData(f *Failure) PlanNode {
+	p.Destroys, p.Warnings, p.MayBeInUse, p.unknown = nil, nil, false, false
+	return p.refuse(f)
+}
+
+// viaMaintenance holds a node whose data disks can be wiped once it is in maintenance.
+func viaMaintenance(n inventory.Node, request Request, reason error) *Failure {
+	request.Until, request.WipeDataDisks = UntilMaintenance, ""
+	return &Failure{Cause: CauseVolumes, Err: reason, Hold: true, Hint: fmt.Sprintf("first run `%s`; then repeat this command, or use `provision wipe`", reinstallCommand(n, request))}
+}
+
+// reinstallCommand returns the command that reinstalls one node with the goal and the wipes of a request.
+func reinstallCommand(n inventory.Node, r Request) string {
+	command := fmt.Sprintf("provision install --cluster %s --node %[2]s --reinstall %[2]s", n.Cluster, n.Name)
+	if r.Until != "" {
+		command += " --until " + string(r.Until)
+	}
+	if len(r.WipeVolumes) > 0 {
+		command += " --wipe-volumes '" + strings.Join(slices.Sorted(slices.Values(r.WipeVolumes)), ",") + "'"
+	}
+	if r.WipeDataDisks != "" {
+		command += " --wipe-data-disks=" + string(r.WipeDataDisks)
+	}
+	return command
+}

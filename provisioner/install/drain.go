@@ -1,0 +1,196 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/jobs/reinstall"
+	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/safety/guard"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// A working node is drained before it leaves etcd or is switched off. The cordon is removed when the run ends for the node,
+// however it ends: the Node object outlives the wipe, and takes no pods until it is Ready again.
+
+const noDrainHint = "--no-drain wipes it without evicting its pods"
+
+// mayRunPods is false if the node's own Talos reports that its Node is not Ready, or cannot be asked.
+func mayRunPods(m *observation.Machine) bool {
+	return m.System == observation.Configured && (m.Running.Kubernetes.Ready || m.Running.Err != nil)
+}
+
+// owesDrain reports whether the node must be drained before it is taken away.
+func (n *node) owesDrain(m *observation.Machine) bool {
+	return mayRunPods(m) && !n.guards.drained && !n.guards.idle && !slices.Contains(n.run.approval().Accepted, approval.NoDrain)
+}
+
+// evictsBarePods reports whether a flag allows that, or the inventory has allowed it at the approval and still does.
+func evictsBarePods(approved approval.Plan, g reinstall.Guards) bool {
+	const risk = approval.EvictBarePods
+	return slices.Contains(approved.Accepted, risk) || slices.Contains(approved.Granted, risk) && slices.Contains(g.Granted, risk)
+}
+
+// survey asks the cluster about the node.
+func (n *node) survey(ctx context.Context, m *observation.Machine) (g reinstall.Guards, cluster reinstall.Cluster, s reinstall.Standing, err error) {
+	if g, err = n.c.guardsOf(ctx, n.run.Run); err != nil {
+		return g, nil, s, err
+	}
+	if cluster, err = g.Connect(ctx, evictsBarePods(n.run.approval(), g)); err != nil {
+		return g, nil, s, err
+	}
+	standings, err := cluster.Survey(ctx, m)
+	if err != nil {
+		return g, nil, s, err
+	}
+	return g, cluster, standings[0], nil
+}
+
+// drain cordons and drains the node, after the preflight of its wipe has passed (I12).
+func (n *node) drain(ctx context.Context, m *observation.Machine) error {
+	if !n.owesDrain(m) {
+		return nil
+	}
+	_, err := n.preflight(ctx, preflight.Reinstall)
+	if n.closeBMC(ctx); err != nil {
+		return err
+	}
+	g, cluster, standing, err := n.survey(ctx, m)
+	if err == nil {
+		err = n.authorize(preflight.Reinstall, nil, askGuards(ctx, g).with(standing, 0))
+	}
+	if n.guards.idle = standing.Node == ""; err != nil || n.guards.idle {
+		return err
+	}
+	t := g.Timeouts
+	err = n.evict(ctx, guard.Node{API: cluster, Name: standing.Node, Patience: t.Gate, Call: t.Call, Poll: t.Poll}, cmp.Or(n.run.drainTimeout, t.Drain))
+	if n.guards.drained = err == nil; err == nil || lifecycle.IsStoreError(err) {
+		return err
+	}
+	return &Failure{
+		Cause: CauseGuard, Hold: true, Err: fmt.Errorf("it was not wiped: %w", err),
+		Hint: "check the PodDisruptionBudgets and volumes of its pods and retry; --drain-timeout gives them more time, and " + noDrainHint,
+	}
+}
+
+func (n *node) evict(ctx context.Context, object guard.Node, timeout time.Duration) error {
+	cordon := record.Cordon{Site: n.run.Site, Object: object.Name, Node: n.Name}
+	err := stateFailure(n.c.registry().Update(n.Cluster, func(c *record.Cluster) { c.Cordons = append(withoutCordon(c.Cordons, cordon), cordon) }))
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(n.tell("cordoning "+object.Name+guard.Until(time.Now().Add(object.Patience))), n.mayAct(ctx)); err != nil {
+		return err
+	}
+	ours, err := object.Cordon(ctx, n.run.ID, "it is reinstalled")
+	if err == nil && !ours {
+		err = n.tell("someone else cordoned it, so it will stay cordoned")
+	}
+	if err != nil {
+		return err
+	}
+	message, err := object.Drain(ctx, timeout, n.tell, func(line string) { n.c.opts.Log.Info(line, "node", n.ID()) })
+	if err != nil {
+		return err
+	}
+	return n.tell(message)
+}
+
+func withoutCordon(cordons []record.Cordon, gone record.Cordon) []record.Cordon {
+	return slices.DeleteFunc(cordons, func(c record.Cordon) bool { return c.Site == gone.Site && c.Object == gone.Object })
+}
+
+// uncordon removes the node's cordon. After an interruption, a node that was taken down and is not wiped yet keeps it for
+// the run that continues, because its old installation may come back.
+func (n *node) uncordon(ctx context.Context) {
+	if n.c.opts.Store.MayWork(n.ID()) != nil {
+		return
+	}
+	patient := ctx.Err() == nil
+	if !patient && !n.Ended() && n.State().Rank() < Maintenance.Rank() && (n.down() || n.leavesEtcd()) {
+		if n.guards.drained {
+			n.c.opts.Log.Warn("the node stays cordoned until its reinstallation is continued", "node", n.ID())
+		}
+		return
+	}
+	if err := n.c.uncordon(ctx, n.run, patient, func(node string) bool { return node == n.Name }); err != nil {
+		n.c.opts.Log.Warn("the node stays cordoned until the end of this run, or of the next one", "node", n.ID(), "error", err)
+	}
+}
+
+// endCordons removes the cordons that are left at the end of a run, also those of killed runs. A node that an earlier
+// process has left half done keeps its own.
+func (c *Controller) endCordons(ctx context.Context, r *run, plan Plan) error {
+	left, err := c.abandoned(r, plan)
+	if err != nil {
+		return err
+	}
+	err = c.uncordon(ctx, r, false, func(node string) bool { return !slices.Contains(left, node) })
+	if err != nil && !r.reinstalls {
+		c.opts.Log.Warn("a cordon from an earlier run remains", "cluster", r.Cluster, "error", err)
+		return nil
+	}
+	return err
+}
+
+// uncordon removes the cordons of the nodes that are due. Unless patient, it tries once.
+func (c *Controller) uncordon(ctx context.Context, r *run, patient bool, due func(node string) bool) error {
+	if c.current().Guards == nil {
+		return nil
+	}
+	// Every node of a run comes here, and finding the record costs as much as the fleet is large.
+	if all, err := c.opts.Store.Clusters(); err != nil || !slices.ContainsFunc(all, func(c record.Cluster) bool { return len(c.Cordons) > 0 }) {
+		return err
+	}
+	cluster, failures := c.registry().Find(r.Cluster)
+	for _, cordon := range cluster.Cordons {
+		if cordon.Site != r.Site || !due(cordon.Node) {
+			continue
+		}
+		err := c.uncordonObject(ctx, r, cordon.Object, patient)
+		if err == nil {
+			_, err = c.opts.Store.UpdateCluster(cluster.ID, func(c *record.Cluster) { c.Cordons = withoutCordon(c.Cordons, cordon) })
+		}
+		if err != nil {
+			failures = errors.Join(failures, fmt.Errorf("%w; run this again without --reinstall, or `kubectl uncordon %s`", err, cordon.Object))
+		}
+	}
+	return failures
+}
+
+// uncordonObject connects anew for each attempt, because the node may have been the one that served the API.
+func (c *Controller) uncordonObject(ctx context.Context, r *run, name string, patient bool) error {
+	lasting := context.WithoutCancel(ctx)
+	g, err := c.guardsOf(lasting, r.Run)
+	if err != nil {
+		return err
+	}
+	try := func() error {
+		ctx, cancel := context.WithTimeout(lasting, uncordonCalls*g.Timeouts.Call)
+		defer cancel()
+		cluster, err := g.Connect(ctx, false)
+		if err != nil {
+			return fmt.Errorf("uncordon %s: %w", name, err)
+		}
+		return guard.Node{API: cluster, Name: name, Patience: -1, Call: g.Timeouts.Call}.Uncordon(ctx)
+	}
+	if err = try(); err == nil || !patient {
+		return err
+	}
+	deadline := time.Now().Add(g.Timeouts.Gate)
+	if err := c.announce(r, store.Event{State: string(Pending), Message: "waiting: " + err.Error() + guard.Until(deadline)}); err != nil {
+		return err
+	}
+	return guard.Retry(ctx, deadline, g.Timeouts.Poll, try)
+}
+
+// uncordonCalls is how many calls one attempt may take time for, because some control planes may be silent.
+const uncordonCalls = 4

@@ -1,0 +1,42 @@
+package install
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+func TestHardwareHasPhysicalDevicesAndKeepsWhatCannotBeRead(t *testing.T) {
+	t.Parallel()
+	o := talos.Observation{
+		Disks: []talos.Disk{
+			{DevPath: "/dev/loop0", Virtual: true},
+			{DevPath: "/dev/sda", Symlinks: []string{"/dev/disk/by-diskseq/1", "/dev/disk/by-id/lvm-pv-uuid-a", "/dev/disk/by-id/wwn-1"}},
+			{DevPath: "/dev/sdb", Symlinks: []string{"/dev/disk/by-id/wwn-2", "/dev/disk/by-path/pci-1"}},
+			{DevPath: "/dev/sdc", Symlinks: []string{"/dev/disk/by-id/wwn-2"}},
+			{DevPath: "/dev/sr0", CDROM: true},
+		},
+		Links: []talos.Link{{Name: "bond0"}, {Name: "eno1", Physical: true, Carrier: true}},
+	}
+	want := &store.Hardware{
+		Disks: []store.Disk{
+			{Path: "/dev/sda", StablePath: "/dev/disk/by-id/wwn-1"}, {Path: "/dev/sdb", StablePath: "/dev/disk/by-path/pci-1"},
+			{Path: "/dev/sdc"}, {Path: "/dev/sr0", ReadOnly: true},
+		},
+		Cards: []store.Card{{Name: "eno1", Carrier: true}},
+	}
+	for name, got := range map[string]*store.Hardware{
+		"new":      hardwareOf(o, nil),
+		"changed":  hardwareOf(o, &store.Hardware{Disks: []store.Disk{{Path: "/dev/vda"}}}),
+		"no disks": hardwareOf(talos.Observation{Links: o.Links}, want),
+		"no links": hardwareOf(talos.Observation{Disks: o.Disks}, want),
+		"nothing":  hardwareOf(talos.Observation{}, want),
+	} {
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}

@@ -1,0 +1,299 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// maintenanceGrace is how long the maintenance API of a node may still answer after the node took
+// its config. Usually Talos closes it at once.
+const maintenanceGrace = time.Minute
+
+// unsureGrace is how long a node that may have taken its config gets to close its maintenance API.
+// Then the config is sent again.
+const unsureGrace = 10 * time.Second
+
+// stageInstalled has the stages of a Talos that has booted its installation. A Talos that runs from
+// memory during an installation has them too.
+var stageInstalled = map[string]bool{"booting": true, "running": true}
+
+// watch calls look at every poll until it returns a transition. After patience it calls late as
+// well, which may fail the node. It is used after the power-on, when the node itself sends no
+// request to wait for.
+func (n *node) watch(ctx context.Context, patience time.Duration, look func(context.Context) (transition, error), late func() (transition, error)) (transition, error) {
+	end := time.NewTimer(patience)
+	defer end.Stop()
+	poll := time.NewTicker(n.c.opts.PollInterval)
+	defer poll.Stop()
+	for {
+		next, err := look(ctx)
+		if ctx.Err() != nil {
+			return transition{}, ctx.Err()
+		}
+		if err != nil || next.State != "" {
+			return next, err
+		}
+		select {
+		case <-ctx.Done():
+			return transition{}, ctx.Err()
+		case <-end.C:
+			if next, err := late(); err != nil || next.State != "" {
+				return next, err
+			}
+			end.Reset(n.c.opts.PollInterval)
+		case <-n.notify:
+		case <-poll.C:
+		}
+	}
+}
+
+// awaitInstall is the handler of Configured. The node installs itself, reboots from its disk, and
+// then accepts the cluster's certificate. Up to Talos 1.12 it does not answer before that.
+func awaitInstall(ctx context.Context, n *node) (transition, error) {
+	n.amend(func(r *store.Node) { r.ToldToWipe = time.Time{} }) // everything on its disk is new from now on
+	return n.watch(ctx, remaining(n.snapshot().Since, n.c.budgets().InstallTimeout), n.lookInstalled, func() (transition, error) { return n.installFailed(ctx) })
+}
+
+func (n *node) tellReturn() error {
+	if !n.newReturn() {
+		return nil
+	}
+	return n.tell("booted from the network again and was directed to its own disk")
+}
+
+// lookInstalled asks the node once. The zero transition means that it is not installed yet.
+func (n *node) lookInstalled(ctx context.Context) (transition, error) {
+	if err := n.tellReturn(); err != nil {
+		return transition{}, err
+	}
+	for _, host := range n.hosts() {
+		running := n.admin.Inspect(ctx, host)
+		if err := n.tellReturn(); err != nil { // it may have booted during a slow call
+			return transition{}, err
+		}
+		switch {
+		case running.Reached && n.c.fleet.IsNode(n.Node, running.Facts):
+			return n.judgeInstalled(ctx, host, running)
+		case running.Reached:
+			n.noteSighting(sighting{what: fmt.Sprintf("at %s a different machine of the cluster responds: %s", host, n.c.fleet.Match(running.Facts).Reason)})
+		case running.WrongPKI:
+			if next, err := n.judgeUncertified(ctx, host); err != nil || next.State != "" {
+				return next, err
+			}
+		case running.State == talos.Configured && running.Err != nil:
+			// The node answers, but its certificate is for another address or another time.
+			n.noteSighting(sighting{cause: CauseWrongPKI, hint: certificateHint, what: running.Err.Error()})
+		}
+	}
+	if n.IP == "" && time.Since(n.searched) >= searchPolls*n.c.opts.PollInterval {
+		n.searched = time.Now()
+		m, err := n.observe(ctx, observation.Target{})
+		if err != nil {
+			return transition{}, err
+		}
+		if m.System == observation.Configured {
+			return n.judgeInstalled(ctx, m.Host, m.Running)
+		}
+	}
+	return n.lookAtFormerHost(ctx)
+}
+
+// searchPolls is after how many PollIntervals a node without an ip is looked for everywhere again.
+const searchPolls = 10
+
+// certificateHint is the hint for a node whose certificate does not contain its address.
+const certificateHint = "Talos lists the node's addresses in its certificate, except those in the cluster's pod and service subnets: compare the node's ip with the addresses and subnets of its machine config"
+
+// judgeInstalled decides by what the node reports to an administrator.
+func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Running) (transition, error) {
+	if waits := notInstalled(running); waits != "" {
+		if n.waiting.crashes = running.Crashes; len(running.Crashes) > 0 {
+			n.noteSighting(sighting{what: n.waiting.withCrashes(waits)})
+			return transition{}, n.tellWaiting(waits)
+		}
+		if news := n.noteSighting(sighting{what: waits}); news {
+			return transition{}, n.tell("installing: " + waits)
+		}
+		return transition{}, nil
+	}
+	if n.isFormer(running) {
+		return transition{}, failed(CauseNotInstalled, "at %s it runs the installation that was to be wiped; nothing new was installed", host)
+	}
+	differs, err := n.differs(ctx, host, running)
+	if err != nil {
+		n.noteSighting(sighting{what: fmt.Sprintf("its disks could not be read: %v", err)})
+		return transition{}, nil
+	}
+	if differs != "" {
+		return transition{}, failed(CauseInstalledDiffers, "it is installed, but does not match the inventory: %s", differs)
+	}
+	if err := n.leaveNetworkBoot(ctx); err != nil {
+		return transition{}, err
+	}
+	n.rememberAddress(host, running.Version)
+	return transition{State: Installed, Message: fmt.Sprintf("Talos %s runs from %s at %s", running.Version, running.SystemDisk, host)}, nil
+}
+
+// notInstalled says why an installation is not complete, or returns "". Since Talos 1.13, the API
+// answers while Talos installs itself and runs from memory.
+func notInstalled(r talos.Running) string {
+	switch {
+	case !r.Install.Done() && r.Install.Error != "":
+		return phaseText(r.Install.Phase) + ": " + r.Install.Error
+	case !r.Install.Done():
+		return phaseText(r.Install.Phase)
+	case !stageInstalled[r.Stage]:
+		return fmt.Sprintf("Talos is in stage %q", r.Stage)
+	case r.SystemDisk == "":
+		return fmt.Sprintf("Talos is in stage %q and runs from memory: it has no system disk", r.Stage)
+	}
+	return ""
+}
+
+// phaseTexts has a sentence for each phase of an unfinished installation that Talos reports.
+var phaseTexts = map[string]string{
+	"pending":            "the installation has not started",
+	"installing":         "Talos is installing",
+	"waiting-for-reboot": "Talos is on the disk and waiting to reboot",
+	"failed":             "the installation failed",
+}
+
+func phaseText(phase string) string {
+	return cmp.Or(phaseTexts[phase], "the installation is in phase "+phase)
+}
+
+// differs says how an installed node differs from the inventory, or returns "".
+func (n *node) differs(ctx context.Context, host string, running talos.Running) (string, error) {
+	hostname, domain, _ := strings.Cut(n.config.Hostname(), ".") // Talos splits the name in the same way
+	var list []string
+	for _, c := range []struct{ what, want, got string }{
+		{"Talos version", n.TalosVersion, running.Version},
+		{"schematic", n.SchematicID, running.Schematic},
+		{"hostname", hostname, running.Hostname},
+		{"domain", domain, running.Domain},
+	} {
+		// An older Talos does not report every value.
+		if c.want != "" && c.got != "" && c.want != c.got {
+			list = append(list, fmt.Sprintf("%s is %s, not %s", c.what, c.got, c.want))
+		}
+	}
+	disk, err := n.otherDisk(ctx, host, running)
+	if disk != "" {
+		list = append(list, disk)
+	}
+	kept, errKept := n.keptVolumes(ctx, host)
+	return strings.Join(append(list, kept...), "; "), cmp.Or(err, errKept)
+}
+
+// otherDisk says that Talos is on another disk than its config selected, or returns "". The ID of a
+// disk is compared first, because Linux may change the names of disks at each boot.
+func (n *node) otherDisk(ctx context.Context, host string, running talos.Running) (string, error) {
+	record := n.snapshot()
+	if record.InstallDisk == "" {
+		return "", nil
+	}
+	disks, err := n.admin.Disks(ctx, host)
+	if err != nil {
+		return "", err
+	}
+	system := slices.IndexFunc(disks, func(d talos.Disk) bool { return d.DevPath == running.SystemDisk })
+	switch {
+	case system >= 0 && record.InstallDiskID != "" && diskID(disks[system], disks) != "":
+		if id := diskID(disks[system], disks); id != record.InstallDiskID {
+			return fmt.Sprintf("system disk is %s (%s), not %s (%s)", running.SystemDisk, id, record.InstallDisk, record.InstallDiskID), nil
+		}
+	case running.SystemDisk != record.InstallDisk:
+		return fmt.Sprintf("system disk is %s, not %s", running.SystemDisk, record.InstallDisk), nil
+	}
+	return "", nil
+}
+
+// judgeUncertified asks a host without a certificate, because it does not accept the cluster's. The
+// node may be in maintenance again, or it may belong to another cluster.
+func (n *node) judgeUncertified(ctx context.Context, host string) (transition, error) {
+	o := n.c.opts.Prober.Probe(ctx, host)
+	switch o.State {
+	case talos.Maintenance:
+		if n.c.confirm(n.Node, o) != "" {
+			return transition{}, nil // another machine, and this node may still come up
+		}
+		record := n.snapshot()
+		since, unsure := time.Since(record.Since), step(record.Step) == stepUnsure
+		if unsure && since < unsureGrace {
+			return transition{}, nil
+		}
+		if unsure {
+			return transition{State: Maintenance, Step: stepApplying, Message: "still in maintenance mode without its config; sending it again"}, nil
+		}
+		if since < maintenanceGrace {
+			return transition{}, nil
+		}
+		return transition{}, failed(CauseMaintenanceAgain, "it accepted its machine config and is in maintenance mode again at %s", host)
+	case talos.Configured:
+		n.noteSighting(sighting{cause: CauseWrongPKI, what: fmt.Sprintf("the Talos at %s does not accept the talosconfig certificate", host)})
+	case talos.Unreachable:
+	}
+	return transition{}, nil
+}
+
+// sighting is what was last seen of a node that installs itself.
+type sighting struct {
+	what  string
+	at    time.Time
+	cause Cause  // empty means that the installation takes too long
+	hint  string // empty means the usual hint of the cause
+}
+
+// noteSighting stores what is seen now. It reports whether this differs from the last time.
+func (n *node) noteSighting(s sighting) (news bool) {
+	news = s.what != n.lastSighting.what
+	s.at = time.Now()
+	n.lastSighting = s
+	return news
+}
+
+// text says what was seen, and how long ago if the node has been silent since.
+func (s sighting) text(now time.Time, poll time.Duration) string {
+	silent := now.Sub(s.at)
+	if silent <= silentPolls*poll {
+		return s.what
+	}
+	return fmt.Sprintf("no response for %s; last status at %s: %s", silent.Round(time.Second), s.at.UTC().Format(time.TimeOnly+" MST"), s.what)
+}
+
+// silentPolls is after how many PollIntervals without an answer a node counts as silent.
+const silentPolls = 10
+
+// lastWords returns what the node's own log says about the installation, if the node answers.
+func (n *node) lastWords(ctx context.Context) string {
+	for _, host := range n.hosts() {
+		if words, err := n.admin.LastWords(ctx, host); err == nil && words != "" {
+			return "; its log says: " + words
+		}
+	}
+	return ""
+}
+
+// installFailed returns the failure after the install timeout. It says how far the installation
+// came.
+func (n *node) installFailed(ctx context.Context) (transition, error) {
+	timeout, seen := n.c.budgets().InstallTimeout, n.lastSighting
+	last := seen.text(time.Now(), n.c.opts.PollInterval)
+	switch {
+	case seen.cause != "" && last == seen.what: // otherwise it has been silent since, and may be elsewhere
+		return transition{}, &Failure{Cause: seen.cause, Err: fmt.Errorf("after %s: %s", timeout, last), Hint: seen.hint}
+	case n.observed().returned:
+		return transition{}, failed(CauseNetworkAgain, "it booted from the network again after its install, and never responded from its disk in %s", timeout)
+	case seen.what != "":
+		return transition{}, failed(CauseNotInstalled, "after %s: %s%s", timeout, last, n.lastWords(ctx))
+	}
+	return transition{}, failed(CauseNotInstalled, "it accepted its machine config and was unreachable for %s", timeout)
+}

@@ -1,0 +1,332 @@
+package install
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// judge decides what a run would do with a node. m is nil if the node is not part of the run. It also
+// adds the previous name of the machine.
+func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation.Machine, request Request, unfinished string) PlanNode {
+	p := PlanNode{
+		Cluster: n.Cluster, Node: n.Name, BMC: n.BMC.Address, node: n, defaultGoal: request.Until == "", Reinstall: request.Reinstall[n.ID()],
+		TalosVersion: n.TalosVersion, SchematicID: n.SchematicID, Arch: n.Arch, SecureBoot: n.SecureBoot,
+	}
+	switch {
+	case !n.Install:
+		return p.decide(ActionSkip, "install is not true in the inventory")
+	case c.ofOtherSite(n):
+		return p.decide(ActionSkip, fmt.Sprintf("its label %s is %q, and this controller manages %q", SiteLabel, n.Labels[SiteLabel], c.opts.Site))
+	}
+	p.host, p.Vendor, p.Model, p.Power, p.Facts = m.Host, m.BMC.Vendor, m.BMC.Model, string(m.BMC.PowerState), m.BMC.Facts
+	p.installedBy, p.role, p.volumes, p.empty = m.Known.Installed(), m.Role, m.Volumes, m.System == observation.Maintenance
+	p.Manual, p.proof, p.observed = m.Manual(), m.Known.Outlet, time.Now()
+	if m.RunsConfig() {
+		p.configured = m
+	}
+	if mistake := c.checkFile(&p, m, request); mistake != nil {
+		if request.doesWithout(mistake) && !p.Reinstall { // what a wipe destroys is only known with the secrets
+			return c.judgeWithoutSecrets(ctx, p, m, request, unfinished, mistake)
+		}
+		return p.refuse(mistake)
+	}
+	p.Was = m.Known.Was()
+	if p = c.judgeMachine(ctx, p, m, request, unfinished); p.Manual {
+		p = c.judgeManual(p, m, request)
+	}
+	if p = c.judgeData(ctx, c.judgeConfig(ctx, p, m), m, request, unfinished); p.Was != "" {
+		p.Reason = "was " + p.Was + "; " + p.Reason
+	}
+	p.Reason += p.lackNote()
+	if change := m.BMC.ModeChange.String(); change != "" && p.Action == ActionInstall {
+		p.Warnings = append(p.Warnings, change)
+	}
+	return p
+}
+
+// checkFile fills in what follows from the node's file, and returns its first mistake.
+func (c *Controller) checkFile(p *PlanNode, m *observation.Machine, request Request) *Failure {
+	args, err := p.node.BootCommandLine()
+	if err != nil {
+		return failed(CauseArguments, "render the kernel command line: %w", err)
+	}
+	if slices.ContainsFunc(strings.Fields(args), isWipe) {
+		return failed(CauseArguments, "its kernelArgs contain %s, which makes Talos wipe its disk and reboot at every boot: remove it, and pass the node to --reinstall", wipeArg)
+	}
+	p.KernelArgs = args
+	goal, missing := c.goalWithin(p, m, request.Until)
+	if missing != nil {
+		return missing
+	}
+	if p.Until, p.config, missing = c.goalOf(p.node, goal); missing != nil {
+		return missing
+	}
+	if clash := c.checkDelivery(p.node, p.Until, args); clash != nil {
+		return clash
+	}
+	return c.checkArgs(*p)
+}
+
+// judgeMachine decides by the observation. The order matters. First come holds and the identity (I1), then
+// work that was interrupted (I8), and last what runs on the machine already (I2).
+func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observation.Machine, request Request, unfinished string) PlanNode {
+	interrupted := m.Record.Run == unfinished && touched(m.Record)
+	if p = p.admitted(m, interrupted); p.failure != nil {
+		return p
+	}
+	if p.Facts, p.IdentifiedBy = m.Facts, c.identifiedBy(p.node, m.Facts, m.Known); p.Manual {
+		p.IdentifiedBy = c.fleet.Match(p.node.Facts()).Key
+	}
+	if refusal := c.checkSameMachine(p, m, unfinished); refusal != nil {
+		return p.refuse(refusal)
+	}
+	switch {
+	case !interrupted, p.Reinstall && !m.Record.Reinstall: // a wipe is new work
+	case foundInstalledSince(m):
+	case !c.overtaken(p, m):
+		return c.judgeInterrupted(p, m, request)
+	case p.Reinstall && m.Record.FormerSystem == "":
+		f := held(CauseConfigured, "it was unreachable when run %s was told to wipe it, so it is unknown whether the installation at %s is that one or a newer one", unfinished, m.Host)
+		f.Hint = "check what it runs; to wipe this installation, pass it to --reinstall again"
+		return p.refuse(f)
+	default:
+		p.Reinstall = false // the permission was for an installation that is gone (I15)
+		p = judgeConfigured(p, m)
+		p.Reason += fmt.Sprintf("; it was installed after run %s was interrupted, so that run skips it", unfinished)
+		return p
+	}
+	return c.judgeSystem(ctx, p, m, request, p.Reinstall && !reinstalledAlready(m.Record, unfinished))
+}
+
+// admitted returns the node held or failed if no run may work with its machine. A silent BMC hides neither a hold nor stale
+// etcd data.
+func (p PlanNode) admitted(m *observation.Machine, interrupted bool) PlanNode {
+	action := preflight.Adopt | preflight.Start
+	if p.Reinstall {
+		action = preflight.Adopt
+	}
+	if m.BMCErr != nil && !p.Manual && !interrupted && m.Known.Hold == nil && (p.Reinstall || m.Stale() == nil) {
+		return p.refuse(classify(m.BMCErr))
+	}
+	return p.permitted(m, action, preflight.Consent{})
+}
+
+// judgeSystem decides by what runs on a machine that has no interrupted work.
+func (c *Controller) judgeSystem(ctx context.Context, p PlanNode, m *observation.Machine, request Request, wipes bool) PlanNode {
+	switch {
+	case m.System == observation.Maintenance && (!wipes || m.TalosDisk() == ""): // only a wipe replaces an installed Talos
+		return c.judgeMaintenance(p, m, request)
+	case wipes:
+		return c.judgeWipe(ctx, p, m, request)
+	case m.RunsConfig():
+		return judgeConfigured(p, m)
+	}
+	return c.judgeSilent(p, m, request)
+}
+
+// foundInstalledSince reports whether other work has found a silent machine installed after its run was interrupted. The run
+// then no longer explains its silence (I2).
+func foundInstalledSince(m *observation.Machine) bool {
+	return m.System == observation.Silent && m.Known.ConfiguredBy != "" && m.Record.ConfiguredBy == "" && !m.Record.Reinstall
+}
+
+// overtaken reports whether a machine runs another installation than the one that an interrupted run was
+// booting it away from. The record is then older than the machine, as after a restore.
+func (c *Controller) overtaken(p PlanNode, m *observation.Machine) bool {
+	state := State(m.Record.State)
+	mayHaveFetched := state.InFlight() && c.fetchesConfig(p.node, p.Until)
+	former := m.Record.Reinstall && m.Running.SystemVolume == m.Record.FormerSystem
+	return m.System == observation.Configured && beforeConfig(m.Record) && !mayHaveFetched && !former
+}
+
+// judgeInterrupted decides about a node that the unfinished run has begun to change.
+func (c *Controller) judgeInterrupted(p PlanNode, m *observation.Machine, request Request) PlanNode {
+	r := m.Record
+	if r.Reinstall && !p.Reinstall && step(r.Step) == stepLeavingEtcd {
+		f := held(CauseEtcd, "run %s started reinstalling it, and may have removed it from etcd; its power was not touched", r.Run)
+		f.Hint = "to continue, pass it to --reinstall again"
+		return p.refuse(f)
+	}
+	if r.Reinstall && !p.Reinstall && step(r.Step) == stepPoweringOff && p.installedBy != "" && switchedOff(m) {
+		return p.refuseLeftOff(r)
+	}
+	reason := fmt.Sprintf("run %s left it in %s (%s)", r.Run, r.State, r.Message)
+	wipes := p.Reinstall && r.ToldToWipe.IsZero() && State(r.State).Rank() < Maintenance.Rank()
+	if State(r.State) == Armed && m.RunsConfig() && m.BMCErr == nil {
+		action, consent := preflight.Install, c.consentOf(p, request)
+		if consent.Installation = r.FormerSystem; wipes {
+			action = preflight.Reinstall
+		}
+		if p = p.permitted(m, action, consent); p.failure != nil {
+			return p
+		}
+	}
+	switch {
+	case wipes && p.Destroys == nil:
+		p.Destroys = []string{"all of its system disk, as that run was allowed to"}
+	case p.Reinstall && !wipes:
+		reason += "; that run already wiped it and will not wipe it again"
+	}
+	p.record = r
+	return p.decide(ActionResume, reason)
+}
+
+// judgeMaintenance decides about a machine that waits for a config. Without one, only a new boot gives
+// it its ip.
+func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, request Request) PlanNode {
+	if disk, runs := m.TalosDisk(), m.Probe.Version; disk != "" && runs != "" && p.TalosVersion != "" && runs != p.TalosVersion {
+		f := held(CauseConfigured, "it is in maintenance mode with Talos %s on %s, and a machine config would not install %s over it", runs, disk, p.TalosVersion)
+		f.Hint = "set its talosVersion to " + runs + ", and upgrade it once it has joined; or wipe that disk with --reinstall"
+		return p.refuse(f)
+	}
+	_, hasConfig, _ := c.configOf(p.node)
+	if c.confirm(p.node, m.Probe) != "" || p.node.IP != "" && p.node.IP != m.Host && !hasConfig {
+		return p.decide(ActionInstall, p.howFound())
+	}
+	p.state, p.hardware, p.talosFacts = Maintenance, hardwareOf(m.Probe, m.Record.Hardware), m.Probe.Facts
+	reason := "already in maintenance mode at " + p.host + ", confirmed by its identity"
+	if !p.Until.Installs() {
+		if left := preflight.Losses(m, preflight.Sweep); p.Reinstall && len(left) > 0 {
+			f := held(CauseVolumes, "it is in maintenance mode, and still has old system volumes: %s", strings.Join(describeLosses(left), "; "))
+			f.Hint = "wipe them with `talosctl wipe disk`, or pass it to --reinstall in a run that gives it its machine config"
+			return p.refuse(f)
+		}
+		return p.decide(ActionDone, reason)
+	}
+	if p = p.permitted(m, preflight.Configure, c.consentOf(p, request)); p.failure != nil {
+		return p
+	}
+	if disk, err := p.config.SelectDisk(m.Probe.Disks); err == nil {
+		p.InstallDisk = describeDisk(disk, m.Probe.Disks)
+	} else if len(m.Probe.Disks) > 0 {
+		p.Warnings = append(p.Warnings, "its install disk is uncertain, so the run will fail: "+c.withDiskHint(p.node, m.Probe.Disks, failed(CauseInstallDisk, "%w", err)).Advice())
+	}
+	if disk := m.TalosDisk(); disk != "" {
+		reason += "; keeps Talos and the volumes on " + disk
+	}
+	if len(replaced(m)) > 0 {
+		reason += "; its install disk holds another system"
+	}
+	return p.decide(ActionConfigure, reason+"; gets its machine config")
+}
+
+// judgeSilent decides about a machine on which no Talos was found.
+func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Request) PlanNode {
+	if doubt := personNeeded(p); request.Automatic && doubt != "" {
+		f := held(CauseIdentity, "it is powered on, and %s: installing it needs manual approval", doubt)
+		f.Hint = fmt.Sprintf("check who owns the machine; to install it, run provision install --cluster %s --node %s", p.Cluster, p.Node)
+		return p.refuse(f)
+	}
+	r := m.Record
+	installing := State(r.State) == Configured || State(r.State) == Failed && Cause(r.Cause) == CauseNotInstalled
+	switch {
+	case p.installedBy == "":
+	case installing && p.Until.Installs():
+		p.state = Configured
+		return p.decide(ActionFollow, fmt.Sprintf("run %s applied its machine config, and it is installing", p.installedBy))
+	case switchedOff(m):
+		return p.refuseLeftOff(r)
+	}
+	p.unknown, p.lastCause = m.MayBeInUse(), Cause(r.Cause)
+	if p = p.permitted(m, preflight.Install, c.consentOf(p, request)); p.failure != nil {
+		return p
+	}
+	reason := p.howFound()
+	if p.MayBeInUse = p.unknown && !p.Manual; p.MayBeInUse {
+		reason += ", no Talos responds: it may be in use"
+	}
+	return p.decide(ActionInstall, reason)
+}
+
+// howFound is the reason of a plain installation.
+func (p PlanNode) howFound() string {
+	if p.Manual {
+		return "identified by " + string(p.IdentifiedBy)
+	}
+	return fmt.Sprintf("identified by %s, power %s", p.IdentifiedBy, p.Power)
+}
+
+// switchedOff reports whether an interrupted run left an installed machine off, and this run does
+// not continue it. This happens if the machine's file was moved to another cluster meanwhile. Only
+// a person knows whether the machine is still to be wiped.
+func switchedOff(m *observation.Machine) bool {
+	at := step(m.Record.Step)
+	return m.Powered() == observation.No && State(m.Record.State) == Armed && (at == stepPoweringOff || at == stepOff || at == stepPoweringOn)
+}
+
+// refuseLeftOff holds an installed machine that a run has switched off, and says so.
+func (p PlanNode) refuseLeftOff(r store.Node) PlanNode {
+	f := held(CauseConfigured, "run %s powered it off to wipe and reinstall it, and was interrupted", r.Run)
+	f.Hint = fmt.Sprintf("to keep what is on its disks, run provision bmc power on --cluster %s --node %s; to wipe and reinstall it, pass it to --reinstall", p.Cluster, p.Node)
+	return p.refuse(f)
+}
+
+// judgeConfigured decides about a node whose Talos has a config (I2). If the cluster's certificate
+// proves that it is this node, the run waits for it or is done with it. If an earlier run brought
+// the node up, it is skipped. Every other node is held.
+func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
+	n, running, ours := p.node, m.Running, m.System == observation.Configured
+	p.talosFacts = running.Facts
+	switch {
+	case ours && n.IP != "" && n.IP != m.Host:
+		f := held(CauseConfigured, "it is a member of its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
+		f.Hint = "fix its ip in the inventory; to wipe and reinstall it with that ip, pass it to --reinstall"
+		return p.refuse(f)
+	case ours && p.Until.needsAccess() && !stageInstalled[running.Stage]:
+		p.state = Configured
+		return p.decide(ActionFollow, fmt.Sprintf("has this cluster's config and is in stage %q at %s", running.Stage, p.host))
+	case ours && p.Until == UntilReady && notReady(running) != "":
+		p.state = Installed
+		return p.decide(ActionFollow, "is installed at "+p.host+"; "+notReady(running))
+	case ours && n.TalosVersion != "" && running.Version != n.TalosVersion:
+		return p.decide(ActionSkip, fmt.Sprintf("already installed with Talos %s, not %s: use `provision upgrade` to change the version", running.Version, n.TalosVersion))
+	case ours && p.Until.needsAccess():
+		p.state = p.Until.State()
+		return p.decide(ActionDone, fmt.Sprintf("already %s at %s, confirmed by its identity", p.state, p.host))
+	case State(m.Record.State).Rank() >= Maintenance.Rank() && (n.IP == "" || n.IP == m.Host):
+		return p.decide(ActionSkip, fmt.Sprintf("run %s brought it up, and it has been configured since", m.Record.Run))
+	}
+	return p.permitted(m, preflight.Install, preflight.Consent{})
+}
+
+// consentOf returns what a request allows for a node.
+func (c *Controller) consentOf(p PlanNode, request Request) preflight.Consent {
+	return preflight.Consent{
+		Installation: p.installation(), Volumes: request.WipeVolumes, DataLoss: request.AcceptDataLoss,
+		OtherDisks: p.Reinstall && c.canSweep(p.node, p.Until), InUse: request.risksUse(),
+	}
+}
+
+// permitted returns the node with what an action destroys, or held if the preflight refuses the action.
+func (p PlanNode) permitted(m *observation.Machine, action preflight.Action, consent preflight.Consent) PlanNode {
+	if _, refusals := preflight.Check(m, action, consent); refusals != nil {
+		return p.refuse(failureOf(refusals[0]))
+	}
+	p.losses = preflight.Losses(m, action)
+	p.Destroys, p.disksRead = describeLosses(p.losses), m.Volumes != nil && action&(preflight.Reinstall|preflight.Configure) != 0
+	return p
+}
+
+// decide returns the node with an action and its reason.
+func (p PlanNode) decide(action Action, reason string) PlanNode {
+	p.Action, p.Reason = action, reason
+	return p
+}
+
+// refuse returns the node with the action fail or hold.
+func (p PlanNode) refuse(f *Failure) PlanNode {
+	p.Action = ActionFail
+	if f.Hold {
+		p.Action = ActionHold
+	}
+	p.failure, p.Cause, p.Reason, p.Hint, p.DataWipe = f, f.Cause, f.reason(), f.Advice(), nil
+	return p
+}

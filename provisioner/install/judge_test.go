@@ -1,0 +1,56 @@
+package install
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// I2, I6: A run had to wipe an installed machine, and died after it had powered it off. Then the
+// machine's file was moved to another cluster. The next run must not wipe it, and must say why it
+// is off.
+func TestAMachineThatAnInterruptedReinstallSwitchedOffIsLeftToAPerson(t *testing.T) {
+	t.Parallel()
+	for at, want := range map[step]string{
+		stepPoweringOff: "run r1 powered it off",
+		stepOff:         "run r1 powered it off",
+		stepPoweringOn:  "run r1 powered it off",
+		stepNone:        "run r0 installed it",
+	} {
+		m := &observation.Machine{
+			BMC:    bmc.Identity{PowerState: bmc.Off},
+			Known:  machines.Found{Machine: store.Machine{ConfiguredBy: "r0"}},
+			Record: store.Node{Run: "r1", State: string(Armed), Step: string(at)},
+		}
+		p := new(Controller).judgeSilent(PlanNode{Cluster: "b", Node: "node-1", installedBy: "r0"}, m, Request{})
+		if p.Action != ActionHold || !strings.Contains(p.Reason, want) || !strings.Contains(p.Hint, "--reinstall") {
+			t.Errorf("after step %q: %s, %q; %s", at, p.Action, p.Reason, p.Hint)
+		}
+	}
+}
+
+func TestEachSkippedNodeGetsItsOwnReason(t *testing.T) {
+	t.Parallel()
+	c := new(Controller)
+	c.opts.Site = "east"
+	outdated := &observation.Machine{System: observation.Configured}
+	outdated.Running.Version = "v1.14.1"
+	skipped := map[string]PlanNode{
+		"install is not true": c.judge(t.Context(), inventory.Node{}, nil, Request{}, ""),
+		`"west"`:              c.judge(t.Context(), inventory.Node{Install: true, Labels: map[string]string{SiteLabel: "west"}}, nil, Request{}, ""),
+		"`provision upgrade`": judgeConfigured(PlanNode{Until: UntilMaintenance, node: inventory.Node{Install: true, TalosVersion: "v1.14.2"}}, outdated),
+		"run r1":              judgeConfigured(PlanNode{}, &observation.Machine{Record: store.Node{Run: "r1", State: string(Maintenance)}}),
+	}
+	for own, p := range skipped {
+		for reason := range skipped {
+			if p.Action != ActionSkip || strings.Contains(p.Reason, reason) != (reason == own) {
+				t.Errorf("want a skip for %s only, got %s: %s", own, p.Action, p.Reason)
+			}
+		}
+	}
+}

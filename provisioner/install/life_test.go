@@ -1,0 +1,469 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/pxe/dhcp"
+)
+
+// site has the scripted Talos, cluster and BMCs of a test's nodes.
+type site struct {
+	noAccess // for calls that these tests do not make
+
+	mu sync.Mutex
+	// answers is what the Talos API shows without a certificate, by host.
+	answers map[string]talos.Observation
+	// running is what the Talos API shows to an administrator, by host. members has the hosts whose
+	// etcd is a member.
+	running map[string]talos.Running
+	members map[string]bool
+	// applied has the result of each Apply, in order. The last one is repeated.
+	applied []error
+	// warnings are those of a dry run.
+	warnings []string
+	// present is the machine that answers during an Apply. If it is nil, the one of answers does.
+	present *talos.Observation
+	// override is the boot override of the BMCs. If kept is true, they never clear it.
+	override bmc.BootOverride
+	kept     bool
+
+	dryRuns, applies, disarms int
+	bootstraps                []string
+}
+
+func (s *site) Probe(_ context.Context, host string) talos.Observation {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if answer, scripted := s.answers[host]; scripted || !s.running[host].Reached {
+		return answer
+	}
+	return talos.Observation{State: talos.Configured}
+}
+
+func (s *site) Disks(context.Context, string) ([]talos.Disk, error) {
+	return []talos.Disk{{DevPath: "/dev/vda", Type: "ssd", Size: 20 << 30}}, nil
+}
+
+func (s *site) Apply(_ context.Context, host string, _ []byte, dryRun bool, confirm func(talos.Observation) error) (talos.Applied, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	there := s.answers[host]
+	if s.present != nil {
+		there = *s.present
+	}
+	if err := confirm(there); err != nil {
+		return talos.Applied{}, err
+	}
+	if dryRun {
+		s.dryRuns++
+		return talos.Applied{Warnings: s.warnings}, nil
+	}
+	s.applies++
+	if len(s.applied) == 0 {
+		return talos.Applied{}, nil
+	}
+	return talos.Applied{}, s.applied[min(s.applies, len(s.applied))-1]
+}
+
+func (s *site) KernelLog(context.Context, string) ([]string, error) { return nil, errors.New("no log") }
+
+func (s *site) MaintenanceLog(context.Context, string, func(talos.Observation) error) ([]string, error) {
+	return nil, errors.New("no log")
+}
+
+// LastWords returns the log of an installer without a registry, if the node answers.
+func (s *site) LastWords(_ context.Context, host string) (string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.running[host].Reached {
+		return "", errors.New("it does not answer")
+	}
+	return "failed to pull the installer", nil
+}
+
+func (s *site) Inspect(_ context.Context, host string) talos.Running {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.running[host]
+}
+
+func (s *site) EtcdMembers(_ context.Context, host string) ([]talos.Member, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.members[host] {
+		return nil, errors.New("etcd does not run")
+	}
+	return []talos.Member{{ID: 1}}, nil
+}
+
+func (s *site) Bootstrap(_ context.Context, host string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bootstraps = append(s.bootstraps, host)
+	return nil
+}
+
+// bmcOf is the BMC of one board of the site.
+type bmcOf struct {
+	*site
+	facts identity.Facts
+}
+
+func (b bmcOf) Identify(context.Context) (bmc.Identity, error) {
+	return bmc.Identity{Facts: b.facts, PowerState: bmc.On}, nil
+}
+
+func (b bmcOf) Arm(context.Context, bmc.BootRequest) (bmc.BootOverride, error) {
+	return bmc.BootOverride{}, nil
+}
+
+func (b bmcOf) Disarm(context.Context) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.disarms++
+	if !b.kept {
+		b.override = bmc.BootOverride{Target: "None", Enabled: "Disabled"}
+	}
+	return nil
+}
+
+func (b bmcOf) BootOverride(context.Context) (bmc.BootOverride, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.override, nil
+}
+func (bmcOf) PowerOff(context.Context) error { return nil }
+func (bmcOf) PowerOn(context.Context) error  { return nil }
+func (bmcOf) Close(context.Context) error    { return nil }
+
+const controlPlaneConfig = "version: v1alpha1\nmachine:\n  type: controlplane\n  install: {disk: /dev/vda}\ncluster: {clusterName: a}\n"
+
+// configs has the same machine config for every node.
+type configs struct{ machineconfig.Config }
+
+func (c configs) Render(inventory.Node) (machineconfig.Config, bool, error) {
+	return c.Config, true, nil
+}
+
+// inLife returns a controller in the middle of a run over the boards node-1 and node-2. Both are
+// control planes of cluster a in the given state, and belong to s.
+func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, second *node) {
+	t.Helper()
+	config, err := machineconfig.Parse([]byte(controlPlaneConfig))
+	if err != nil {
+		t.Fatal(err)
+	}
+	state0, err := store.Open(filepath.Join(t.TempDir(), "state.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = state0.Close() })
+	boards := map[string]identity.Facts{"node-1": board1, "node-2": board2}
+	c = atWork(t, state, at)
+	c.inventory.Nodes = c.inventory.Nodes[:2]
+	c.opts.Store, c.saveRecord = state0, state0.Record
+	c.opts.Prober, c.inventory.Configs, c.opts.PollInterval = s, configs{config}, time.Millisecond
+	c.opts.Budgets.InstallTimeout, c.opts.Budgets.ReadyTimeout = time.Hour, time.Hour
+	c.inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
+	c.opts.Dial = func(_ context.Context, n inventory.Node) (BMC, error) { return bmcOf{s, boards[n.Name]}, nil }
+	for i := range c.inventory.Nodes {
+		c.inventory.Nodes[i].Install = true
+	}
+	for _, n := range c.nodes {
+		entry := PlanNode{Reinstall: true}.approved(approval.Machine{}, false)
+		entry.Node = n.Name
+		n.run.Approved = &approval.Plan{Machines: []approval.Machine{entry}, Etcd: &approval.EtcdBootstrap{}}
+		n.run.observer = c.observer(machines.Told(nil, nil))
+		n.config, n.admin, n.goal = config, s, UntilReady
+		n.BMC.Address = "10.9.9.9"
+		n.record.Since, n.record.SeenInMaintenance = time.Now(), true
+	}
+	return c, c.nodes["a/node-1"], c.nodes["a/node-2"]
+}
+
+// maintenanceOf returns what a board in maintenance shows.
+func maintenanceOf(facts identity.Facts) talos.Observation {
+	return talos.Observation{
+		State: talos.Maintenance, Version: "v1.13.9", Stage: "maintenance", Ready: true,
+		Facts: identity.Facts{Serial: facts.Serial, UUID: facts.UUID, MACs: facts.MACs},
+	}
+}
+
+// etcdOf returns what an installed control plane shows to an administrator.
+func etcdOf(facts identity.Facts, waiting bool) talos.Running {
+	return talos.Running{Reached: true, Facts: facts, Version: "v1.13.9", Stage: "booting", SystemDisk: "/dev/vda", Etcd: talos.Etcd{Waiting: waiting}}
+}
+
+// withoutTime returns a control plane that does not reach its time server.
+func withoutTime(facts identity.Facts) talos.Running {
+	r := etcdOf(facts, false)
+	r.Unmet = []string{"time: time is not synced", "services: etcd not running"}
+	r.Etcd.State, r.Etcd.Message = "Waiting", "Waiting for time sync"
+	return r
+}
+
+func causeOf(err error) Cause {
+	if err == nil {
+		return ""
+	}
+	return classify(err).Cause
+}
+
+func TestAMaintenanceThatFollowsAConfigIsNamed(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		at    step
+		since time.Duration
+		want  transition
+		cause Cause
+	}{
+		"just after the config it is closing down":   {stepNone, 0, transition{}, ""},
+		"long after it is a failure":                 {stepNone, 2 * maintenanceGrace, transition{}, CauseMaintenanceAgain},
+		"with an answer lost it is closing down":     {stepUnsure, 0, transition{}, ""},
+		"with an answer lost it gets it once more":   {stepUnsure, 2 * unsureGrace, transition{State: Maintenance, Step: stepApplying}, ""},
+		"and not at once, when it was sent long ago": {stepUnsure, unsureGrace - 5*time.Second, transition{}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := &site{
+				answers: map[string]talos.Observation{"10.0.0.1": maintenanceOf(board1)},
+				running: map[string]talos.Running{"10.0.0.1": {WrongPKI: true, State: talos.Maintenance}},
+			}
+			_, n, _ := inLife(t, s, Configured, tt.at)
+			n.record.Since = time.Now().Add(-tt.since)
+			got, err := n.lookInstalled(t.Context())
+			got.Message = ""
+			if !cmp.Equal(got, tt.want) || causeOf(err) != tt.cause {
+				t.Errorf("%+v, %v; want %+v, cause %q", got, err, tt.want, tt.cause)
+			}
+		})
+	}
+}
+
+// Talos would not put the address of this node into its certificate. This is found before anything
+// is wiped.
+func TestANodeInTheSubnetsOfItsClusterIsRefusedByThePlan(t *testing.T) {
+	t.Parallel()
+	c, n, _ := inLife(t, &site{}, Pending, stepNone)
+	for ip, cause := range map[string]Cause{"10.98.0.11": CauseMachineConfig, "10.0.0.1": ""} {
+		n.IP = ip
+		_, _, failure := c.goalOf(n.Node, UntilReady)
+		if cause == "" && failure != nil || cause != "" && (failure == nil || failure.Cause != cause || !strings.Contains(failure.Err.Error(), "service subnet 10.96.0.0/12")) {
+			t.Errorf("%s: %v, want cause %q", ip, failure, cause)
+		}
+	}
+}
+
+// A lost answer means neither refusal nor acceptance. The node is asked again, and gets the config
+// again only if it still has none.
+func TestAConfigWhoseAnswerIsLostIsNotSentTwiceToANodeThatTookIt(t *testing.T) {
+	t.Parallel()
+	for name, answer := range map[string]error{
+		"answer lost":    fmt.Errorf("apply: %w", talos.ErrOutcomeUnknown),
+		"already taken":  fmt.Errorf("apply: %w", talos.ErrApplyInProgress),
+		"configured now": fmt.Errorf("apply: %w", talos.ErrNotInMaintenance),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := &site{answers: map[string]talos.Observation{"10.0.0.1": maintenanceOf(board1)}, applied: []error{answer}}
+			_, n, _ := inLife(t, s, Maintenance, stepApplying)
+			n.goal = UntilInstalled
+			next, err := n.apply(t.Context())
+			if err != nil || next.State != Configured || next.Step != stepUnsure {
+				t.Fatalf("after the apply: %+v, %v; want Configured, unsure", next, err)
+			}
+			if err := n.saveTransition(next); err != nil {
+				t.Fatal(err)
+			}
+			s.running = map[string]talos.Running{"10.0.0.1": etcdOf(board1, true)} // it had taken its config
+			if err := n.live(t.Context()); err != nil || n.State() != Installed || s.applies != 1 {
+				t.Errorf("%v: %s (%s) after %d applies, want Installed after one", err, n.State(), n.snapshot().Error, s.applies)
+			}
+		})
+	}
+}
+
+// If the BMC kept the boot override, the node would boot from the network after its installation.
+func TestAnOverrideThatTheBMCKeptIsTakenBackBeforeAnythingIsWritten(t *testing.T) {
+	t.Parallel()
+	kept := bmc.BootOverride{Target: "Pxe", Enabled: "Once", Mode: "UEFI"}
+	for name, tt := range map[string]struct {
+		override bmc.BootOverride
+		kept     bool
+		disarms  int
+		cause    Cause
+		dryRuns  int
+	}{
+		"gone":             {bmc.BootOverride{Target: "Pxe", Enabled: "Disabled"}, false, 0, "", 1},
+		"kept":             {kept, false, 1, "", 1},
+		"never lets it go": {kept, true, 1, CauseOverrideKept, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := &site{answers: map[string]talos.Observation{"10.0.0.1": maintenanceOf(board1)}, override: tt.override, kept: tt.kept}
+			_, n, _ := inLife(t, s, Maintenance, stepNone)
+			_, err := configure(t.Context(), n)
+			if causeOf(err) != tt.cause || s.disarms != tt.disarms || s.dryRuns != tt.dryRuns || s.applies != 0 {
+				t.Errorf("%v, %d disarms, %d dry runs, %d applies; want cause %q, %d, %d, 0", err, s.disarms, s.dryRuns, s.applies, tt.cause, tt.disarms, tt.dryRuns)
+			}
+		})
+	}
+}
+
+func TestWarningsOfTalosAboutAMachineConfigAreShown(t *testing.T) {
+	t.Parallel()
+	s := &site{answers: map[string]talos.Observation{"10.0.0.1": maintenanceOf(board1)}, warnings: []string{".machine.disks is deprecated"}}
+	_, n, _ := inLife(t, s, Maintenance, stepNone)
+	next, err := configure(t.Context(), n)
+	if want := "machine config passed the dry run; installing Talos to /dev/vda; Talos warns: .machine.disks is deprecated"; err != nil || next.Message != want {
+		t.Errorf("got %q, %v; want %q", next.Message, err, want)
+	}
+}
+
+// I5: Another machine can take the address between two requests.
+func TestI5AMachineThatTakesTheAddressMeanwhileGetsNoConfig(t *testing.T) {
+	t.Parallel()
+	for name, at := range map[string]step{"before the dry run": stepNone, "before the apply": stepApplying} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			neighbour := maintenanceOf(board2)
+			s := &site{answers: map[string]talos.Observation{"10.0.0.1": maintenanceOf(board1)}, present: &neighbour}
+			_, n, _ := inLife(t, s, Maintenance, at)
+			_, err := configure(t.Context(), n)
+			if causeOf(err) != CauseWrongMachine || s.dryRuns+s.applies != 0 {
+				t.Errorf("%v, %d dry runs, %d applies; want %q and none", err, s.dryRuns, s.applies, CauseWrongMachine)
+			}
+		})
+	}
+}
+
+// Talos identifies itself to DHCP differently than iPXE, and may come up at another address
+// (siderolabs/talos#11661, #10909, coreos/bugs#1432).
+func TestIssue11661ANodeWithoutAStaticAddressIsFoundByItsNewLease(t *testing.T) {
+	t.Parallel()
+	const inMaintenance, installed = "10.0.0.50", "10.0.0.60"
+	s := &site{running: map[string]talos.Running{installed: etcdOf(board1, true)}}
+	c, n, _ := inLife(t, s, Configured, stepNone)
+	n.IP, n.record.Address, n.goal = "", inMaintenance, UntilInstalled
+	c.ObserveLease(dhcp.Lease{MAC: board1.MACs[0], IP: netip.MustParseAddr(installed), Class: dhcp.ClassPlain})
+	if diff := cmp.Diff([]string{installed, inMaintenance}, n.hosts()); diff != "" {
+		t.Errorf("where it is looked for (-want +got):\n%s", diff)
+	}
+	if err := n.live(t.Context()); err != nil || n.State() != Installed || n.snapshot().Address != installed {
+		t.Errorf("%v: %s at %q, want it Installed at %s", err, n.State(), n.snapshot().Address, installed)
+	}
+}
+
+// I6: A node bootstraps etcd only if the answers of all control planes allow it.
+func TestI6EtcdIsBootstrappedOnlyWhenEveryControlPlaneIsKnownToHaveNone(t *testing.T) {
+	t.Parallel()
+	waiting, silent := etcdOf(board2, true), talos.Running{}
+	for name, tt := range map[string]struct {
+		other  State // of node-2
+		at     step
+		seen   bool // it was in maintenance in this run
+		shows  talos.Running
+		member bool
+		waits  string // empty means that node-1 bootstraps, or knows that there is a member
+		asked  int
+	}{
+		"both wait":                                {Installed, stepNone, true, waiting, false, "", 1},
+		"the other is a member":                    {Installed, stepNone, true, etcdOf(board2, false), true, "", 0},
+		"the other is in no known state":           {Installed, stepNone, true, etcdOf(board2, false), false, "neither waiting", 0},
+		"the other has no time":                    {Installed, stepNone, true, withoutTime(board2), false, "node-2 is waiting for time sync: the node cannot reach the NTP server 10.40.0.9 (`ntp`)", 0},
+		"the other tells what it waits for":        {Installed, stepNone, true, talos.Running{Reached: true, Etcd: talos.Etcd{State: "Waiting", Message: "Waiting for network"}}, false, "Waiting for network", 0},
+		"the other is silent":                      {Installed, stepNone, true, silent, false, "does not respond", 0},
+		"the other boots":                          {Booting, stepNone, false, silent, false, "is still Booting", 0},
+		"the other installs itself":                {Configured, stepNone, true, silent, false, "is still Configured", 0},
+		"the other failed before maintenance":      {Failed, stepNone, false, silent, false, "repair it", 0},
+		"the other failed after maintenance":       {Failed, stepNone, true, silent, false, "", 1},
+		"the other is held":                        {Held, stepNone, false, silent, false, "repair it", 0},
+		"the other was told to bootstrap and fell": {Failed, stepBootstrapping, true, silent, false, "does not respond", 0},
+		"and it is a member":                       {Failed, stepBootstrapping, true, etcdOf(board2, false), true, "", 0},
+		"waits, and was not in maintenance":        {Installed, stepNone, false, waiting, false, "not yet confirmed empty", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := &site{
+				running: map[string]talos.Running{"10.0.0.1": etcdOf(board1, true), "10.0.0.2": tt.shows},
+				members: map[string]bool{"10.0.0.2": tt.member},
+			}
+			c, n, other := inLife(t, s, Installed, stepNone)
+			c.inventory.Nodes[1].NTP = "10.40.0.9"
+			other.record.State, other.record.Step, other.record.SeenInMaintenance = string(tt.other), string(tt.at), tt.seen
+			if err := n.bootstrap(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if len(s.bootstraps) != tt.asked || (tt.waits == "") != (n.bootstrapWaits == "") || !strings.Contains(n.bootstrapWaits, tt.waits) {
+				t.Errorf("bootstrapped %v, waits for %q; want %d times, %q", s.bootstraps, n.bootstrapWaits, tt.asked, tt.waits)
+			}
+		})
+	}
+}
+
+// I6: A node was told to bootstrap, and then it was given up. The other control planes still take
+// it into account.
+func TestI6AFailedBootstrapIsRememberedByTheOthers(t *testing.T) {
+	t.Parallel()
+	s := &site{running: map[string]talos.Running{"10.0.0.1": etcdOf(board1, true), "10.0.0.2": etcdOf(board2, true)}}
+	_, first, second := inLife(t, s, Installed, stepNone)
+	if err := first.bootstrap(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := first.Fail(t.Context(), failed(CauseNotReady, "it took too long")); err != nil {
+		t.Fatal(err)
+	}
+	delete(s.running, "10.0.0.1") // nobody can ask it now
+	if err := second.bootstrap(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff([]string{"10.0.0.1"}, s.bootstraps); diff != "" {
+		t.Errorf("bootstraps (-want +got):\n%s", diff)
+	}
+}
+
+// A node does not fail while a control plane of its cluster is still being installed.
+func TestAnInstalledNodeWaitsForTheControlPlanesThatAreOnTheirWay(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		other State
+		since time.Duration
+		fails bool
+	}{
+		"still booting":       {Booting, 0, false},
+		"still installing":    {Configured, 2 * time.Hour, false},
+		"installed just now":  {Installed, 0, false},
+		"installed long ago":  {Installed, 2 * time.Hour, true},
+		"ready":               {Ready, 0, true},
+		"given up":            {Failed, 0, true},
+		"held for its safety": {Held, 0, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			_, n, other := inLife(t, &site{}, Installed, stepNone)
+			n.record.Since = time.Now().Add(-2 * time.Hour)
+			other.record.State, other.record.Since = string(tt.other), time.Now().Add(-tt.since)
+			if _, err := n.readyFailed(); (err != nil) != tt.fails {
+				t.Errorf("%v, want a failure: %t", err, tt.fails)
+			}
+		})
+	}
+}

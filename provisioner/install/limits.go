@@ -1,0 +1,55 @@
+package install
+
+import (
+	"cmp"
+	"time"
+)
+
+// Budgets limit what a run does to one node (I7). A value of 0 means the default.
+type Budgets struct {
+	// Attempts is how often a run power cycles a node. The default is 3.
+	Attempts int
+	// MinRebootInterval is the minimum time between two power cycles of a node by this program, in
+	// all runs. The default is 5 minutes.
+	MinRebootInterval time.Duration
+	// BootTimeout is how long each stage of a boot may take, unless the inventory sets it for the
+	// node. The default is 15 minutes.
+	BootTimeout time.Duration
+	// InstallTimeout is how long a node may take from its machine config until it answers from its
+	// disk. The default is 30 minutes.
+	InstallTimeout time.Duration
+	// ReadyTimeout is how long an installed node may take to become Ready. The default is 15
+	// minutes.
+	ReadyTimeout time.Duration
+}
+
+func (b Budgets) withDefaults() Budgets {
+	b.Attempts = cmp.Or(b.Attempts, 3)
+	b.MinRebootInterval = cmp.Or(b.MinRebootInterval, 5*time.Minute)
+	b.BootTimeout = cmp.Or(b.BootTimeout, 15*time.Minute)
+	b.InstallTimeout = cmp.Or(b.InstallTimeout, 30*time.Minute)
+	b.ReadyTimeout = cmp.Or(b.ReadyTimeout, 15*time.Minute)
+	return b
+}
+
+// SetLimits replaces the limits. A deadline that is already running keeps its old limit until the
+// next step of its node.
+func (c *Controller) SetLimits(power Power, budgets Budgets) {
+	c.mu.Lock()
+	c.opts.Power, c.opts.Budgets = power, budgets.withDefaults()
+	c.mu.Unlock()
+	c.powerCycles.SetLimits(power)
+	c.powerOns.SetLimits(power.steady())
+}
+
+func (c *Controller) budgets() Budgets {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.opts.Budgets
+}
+
+func (c *Controller) power() Power {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.opts.Power
+}

@@ -1,0 +1,22 @@
+package install_test
+
+import (
+	"log"
+	"os"
+	"testing"
+
+	"github.com/talos-provision/provision/internal/testutil/racesplit"
+)
+
+// unraced has the tests that repeat the same code for many histories. The race detector sees that code in the other tests.
+var unraced = []string{
+	"TestModelI1ToI16HoldInRandomHistories",
+	"TestModelI22WhatIsKnownOfAClusterFollowsIt",
+}
+
+func TestMain(m *testing.M) {
+	if err := racesplit.Select(unraced); err != nil {
+		log.Fatal(err)
+	}
+	os.Exit(m.Run())
+}

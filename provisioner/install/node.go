@@ -1,0 +1,373 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/power"
+	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// node is a node while a run works on it. One goroutine (live) drives it, and only this goroutine
+// changes its record. The boot services report requests of the node from other goroutines.
+type node struct {
+	inventory.Node
+	c   *Controller
+	run *run
+
+	// args is the kernel command line of its install script.
+	args string
+	// goal is where the run ends for the node. defaultGoal means that nobody named this goal.
+	goal        Goal
+	defaultGoal bool
+	// config and admin are needed for every goal after maintenance.
+	config machineconfig.Config
+	admin  Admin
+	// reinstall means that a configured Talos on the node may be wiped (I2).
+	reinstall bool
+	// manual means that the machine has no BMC.
+	manual bool
+	// foundEmpty means that the plan found the machine in maintenance.
+	foundEmpty bool
+	// plannedHost is where the plan found it, or looked for it.
+	plannedHost string
+	// bootedOver means that BootOver boots the node. Its installation stays, and it gets no config.
+	bootedOver bool
+	// resumed means that an earlier process worked on the node in this run.
+	resumed bool
+	// machine is what the state knew about the machine when the run began.
+	machine machines.Found
+
+	mu     sync.Mutex
+	record store.Node
+	seen   requests
+	// heard means that its machine has asked for a script in this run.
+	heard bool
+	// token is needed to fetch the machine config at the next boot. It is empty if the node does not
+	// fetch its config.
+	token string
+	// newBootMAC belongs to the card that booted, if this process has learnt which one that is.
+	newBootMAC string
+	// notify wakes live after seen has changed. It has room for one value.
+	notify chan struct{}
+
+	// addNodes and then live use the fields below. No other goroutine does.
+
+	// machineRecord is what the state is to know about the machine. It has no ID if the run stores
+	// nothing about it.
+	machineRecord store.Machine
+	machineStored bool             // in this run
+	session       *power.Session   // nil if none is open
+	permit        preflight.Permit // for the power cycle that is under way
+	// begun means that this run has switched the machine off, and cycled that this process has switched it on.
+	begun, cycled bool
+	controlPlane  bool           // the machine is one, or may be
+	pulled        bool           // it has pulled its installer
+	volumes       []talos.Volume // on its disks, when it was last seen in maintenance
+	restartDue    bool           // this process has prepared a restart, and has not sent it
+	wasOn         bool           // the machine was on when the session began
+	hasCycleSlot  bool           // of Controller.cycleSlots
+	hasEtcdTurn   bool           // of Controller.etcdTurns
+	// resumeStep is the power-cycle step that the previous process stored. It is cleared after it was
+	// compared with the machine.
+	resumeStep step
+	// lastObstacle says why the node did not go on when it was last asked.
+	lastObstacle string
+	outlet       switched
+	guards       guarded
+	silence      silence
+	recording    recording
+	waiting      waiting
+	configsSent  int
+	lastSighting sighting
+	otherAddress otherAddress
+	searched     time.Time // when it was last looked for at all addresses
+	// bootstrapped means that the etcd of its cluster runs, or was told to bootstrap. Before that,
+	// bootstrapWaits says why it has to wait.
+	bootstrapped   bool
+	bootstrapWaits string
+	bootstrapClaim *store.Claim // nil without the right to bootstrap
+}
+
+// newNode makes the node of a run from the plan's decision. It stores nothing.
+func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, error) {
+	n := &node{
+		Node: p.node, c: c, run: r, args: p.KernelArgs, goal: p.Until, defaultGoal: p.defaultGoal, config: p.config, admin: c.adminOf(p.node),
+		manual: p.Manual, reinstall: p.Reinstall, controlPlane: p.role == observation.ControlPlane, foundEmpty: p.empty, plannedHost: p.host,
+		machine: known.Find(p.node, p.Facts), notify: make(chan struct{}, 1),
+	}
+	if p.Action != ActionHold && p.Action != ActionFail { // nothing was learnt about nodes that are left alone
+		n.machineRecord = n.machine.Adopt(p.Facts, time.Now())
+	}
+	if p.outlet != nil {
+		n.outlet = switched{Outlet: p.outlet, mayCut: p.Outlet.Cuts}
+	}
+	if p.empty {
+		n.volumes = p.volumes
+	}
+	n.renewToken()
+	if p.Action == ActionResume {
+		n.record, n.resumed = p.record, true
+		n.record.DataWipe = p.DataWipe
+		n.record.LastPowerOn, n.record.Since = past(p.record.LastPowerOn), past(p.record.Since)
+		n.record.StageSince, n.record.ToldToWipe = past(p.record.StageSince), past(p.record.ToldToWipe)
+		if n.State() == Armed {
+			n.resumeStep = step(p.record.Step)
+		} else {
+			n.seen.stage = bootStage(p.record.Step)
+		}
+		if p.Manual {
+			c.fleet.Learn(n.ID(), p.record.Facts) // the machine that was admitted
+		}
+		n.begun = !p.record.MayBeInUse && (p.record.Attempts > 0 || n.resumeStep == stepOff)
+		return n, nil
+	}
+	old, err := n.machine.Record(c.opts.Store)
+	if err != nil {
+		return nil, err
+	}
+	n.record = store.Node{
+		Cluster: p.Cluster, Name: p.Node, Machine: n.machine.ID, Run: r.ID, State: string(Pending), Since: time.Now(),
+		Facts: p.Facts, IdentifiedBy: p.IdentifiedBy, Vendor: p.Vendor, Model: p.Model,
+		// The reboot interval and what is on the disk are kept over all runs and names. Attempts
+		// are counted in one run (I7, I11).
+		LastPowerOn: past(n.machine.PoweredOn()), ConfiguredBy: n.machine.Installed(), Address: old.Address,
+		Power: old.Power, PowerSeen: old.PowerSeen,
+		Reinstall: p.Reinstall, BootMAC: old.BootMAC, Hardware: cmp.Or(p.hardware, old.Hardware), MayBeInUse: p.unknown,
+	}
+	if p.Reinstall {
+		n.record.FormerSystem, n.record.FormerVolumes, n.record.DataWipe = p.installation(), systemVolumes(p.volumes), p.DataWipe
+	}
+	continued, err := c.continues(r, n, old)
+	if err != nil {
+		return nil, err
+	}
+	if continued {
+		n.record.Attempts, n.record.ToldToWipe = old.Attempts, past(old.ToldToWipe)
+		n.begun = old.Attempts > 0 && !old.MayBeInUse
+	}
+	if p.Reinstall && p.installation() != "" {
+		n.record.ToldToWipe = time.Time{} // an earlier order has not wiped it
+	}
+	return n, nil
+}
+
+// continues reports whether a run continues what an old record describes. The record must be of
+// this run. It can also be of an unfinished run over another cluster, if the machine's file was
+// moved since.
+func (c *Controller) continues(r *run, n *node, old store.Node) (bool, error) {
+	if former := n.machine.Cluster; old.Run != r.ID && former != n.Cluster {
+		unfinished, err := c.unfinishedRun(former)
+		return unfinished != "" && old.Run == unfinished, err
+	}
+	return old.Run == r.ID, nil
+}
+
+// storePlanned stores the plan's decision for the node, before any node is touched.
+func (n *node) storePlanned(p PlanNode) error {
+	n.notePlan(p)
+	if n.machineRecord.ID != "" && p.Reinstall {
+		if err := n.machine.AdoptStale(n.c.opts.Store); err != nil {
+			return err
+		}
+	}
+	switch p.Action {
+	case ActionDone, ActionConfigure, ActionFollow:
+		return n.update(func(r *store.Node) {
+			r.State, r.Message = string(p.state), p.Reason
+			r.Address, r.TalosVersion, r.TalosFacts = p.host, n.TalosVersion, p.talosFacts
+			r.SeenInMaintenance = p.state == Maintenance
+		})
+	case ActionHold, ActionFail:
+		return n.giveUp(p.failure) // it does not count for --max-failures, because the person who confirmed the plan saw it
+	case ActionResume:
+		return n.commit(func(*store.Node) {}, "run resumed: ")
+	case ActionInstall:
+		// Another controller may have installed it since the plan was made, also under another name
+		// (I11).
+		if run := n.machine.Installed(); run != p.installedBy && !p.Reinstall {
+			return n.giveUp(held(CauseConfigured, "run %s installed it after this run was planned", run))
+		}
+	case ActionSkip:
+	}
+	return n.saveTransition(transition{State: Pending, Message: p.Reason})
+}
+
+type (
+	transition = lifecycle.Transition[store.Node]
+	handler    = lifecycle.Handler[*node, store.Node]
+)
+
+// live takes the node from state to state until its run or ctx ends. Then it gives back everything
+// that the node has taken. It returns only errors of the state store.
+func (n *node) live(ctx context.Context) error {
+	defer n.leaveGuards(ctx)
+	defer n.run.trial.leave(n)
+	defer n.freeCycleSlot()
+	defer n.endEtcdTurn()
+	defer n.endOutletTurn()
+	defer n.releaseBootstrap(ctx)
+	defer n.closeBMC(ctx)
+	defer n.stopRecording()
+	return lifecycle.Drive(ctx, n, handlers())
+}
+
+// State returns the present state.
+func (n *node) State() State { return State(n.snapshot().State) }
+
+// Ended reports whether the run has nothing more to do for the node.
+func (n *node) Ended() bool { return Ended(n.snapshot(), n.goal) }
+
+// Enter stores a transition that a handler returned, if the table of moves allows it.
+func (n *node) Enter(ctx context.Context, t transition) error {
+	if err := n.c.moves.check(n.State(), t); err != nil {
+		return err
+	}
+	n.endBoot(ctx, t.State)
+	if t.State != n.State() && t.State.Rank() >= Booting.Rank() { // the machine itself has asked or answered
+		n.notePower(bmc.On)
+	}
+	if t.State.Rank() < Maintenance.Rank() {
+		return n.saveTransition(t)
+	}
+	n.amend(func(r *store.Node) { r.MayBeInUse = false })
+	if err := n.saveTransition(t); err != nil {
+		return err
+	}
+	n.run.trial.pass(n)
+	return nil
+}
+
+// Fail stores why the run gives the node up, and what a person can do.
+func (n *node) Fail(ctx context.Context, reason error) error {
+	n.endBoot(ctx, Failed)
+	n.takeBackBoot(ctx)
+	f := n.withDataHint(classify(reason))
+	if !f.Hold {
+		n.run.failures.Add(1)
+	}
+	n.run.trial.fail(n, f)
+	return n.giveUp(f)
+}
+
+// done reports whether the node has reached its goal.
+func (n *node) done() bool { return !n.State().GivenUp() && n.Ended() }
+
+// Ended reports whether a run has nothing more to do for a node. It gave the node up, or the node
+// has reached its goal, or the node waits for a network plug-in that a person must install.
+func Ended(n store.Node, goal Goal) bool {
+	state := State(n.State)
+	return state.GivenUp() || goal.reached(state) && !wipesData(n) || step(n.Step) == stepNoNetwork
+}
+
+// snapshot returns a copy of the record.
+func (n *node) snapshot() store.Node {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.record
+}
+
+// saveTransition stores a transition, together with the changes that amend made since the last one.
+func (n *node) saveTransition(t transition) error {
+	return n.update(func(r *store.Node) {
+		r.State, r.Step, r.Message = string(t.State), string(t.Step), t.Message
+		if t.Change != nil {
+			t.Change(r)
+		}
+	})
+}
+
+// tell stores an event with a message. The node stays in its state and step.
+func (n *node) tell(message string) error {
+	record := n.snapshot()
+	return n.saveTransition(transition{State: State(record.State), Step: step(record.Step), Message: message})
+}
+
+// giveUp ends the run for the node in Failed or Held.
+func (n *node) giveUp(f *Failure) error {
+	n.amend(n.noteSource)
+	return n.update(func(r *store.Node) {
+		r.State, r.DataWipe = string(Failed), nil
+		if step(r.Step) != stepBootstrapping { // other control planes must know that etcd may run there
+			r.Step = ""
+		}
+		if f.Hold {
+			r.State = string(Held)
+		}
+		r.Message, r.Cause, r.Error, r.Hint = string(f.Cause), string(f.Cause), f.reason(), f.Advice()
+	})
+}
+
+// update changes the record, stores it with an event, and publishes the event.
+func (n *node) update(change func(*store.Node)) error { return n.commit(change, "") }
+
+// commit is update with a prefix for the message of the event.
+func (n *node) commit(change func(*store.Node), prefix string) error {
+	before := n.snapshot()
+	record := before
+	record.Error, record.Hint, record.Cause, record.Progress = "", "", "", nil
+	record.BootMAC = n.bootMAC()
+	change(&record)
+	now := time.Now()
+	if record.State != before.State {
+		record.Since = now
+	}
+	switch state := State(record.State); {
+	case state == Maintenance:
+		record.ConfiguredBy = ""
+	case state.Rank() >= Configured.Rank() && record.ConfiguredBy == "":
+		record.ConfiguredBy = record.Run
+	}
+	if err := n.endStale(record); err != nil {
+		return &lifecycle.StoreError{Err: err}
+	}
+	event := store.Event{
+		Time: now.UTC(), Run: record.Run, Cluster: record.Cluster, Node: record.Name,
+		State: record.State, Previous: before.State, Message: prefix + record.Message, Error: record.Error, Hint: record.Hint, Cause: record.Cause,
+		Progress: record.Progress, NeedsPerson: AsksPerson(record),
+	}
+	return lifecycle.Commit(event,
+		func(e store.Event) error { return n.c.saveRecord(record, e, n.changedMachine(record)...) },
+		func() {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			n.record = record
+		},
+		n.c.publish)
+}
+
+// changedMachine returns the machine to store together with a record. It returns nothing if the
+// machine is stored already and has not changed.
+func (n *node) changedMachine(r store.Node) []store.Machine {
+	if n.machineRecord.ID == "" {
+		return nil
+	}
+	next := n.machineRecord
+	next.ConfiguredBy, next.LastPowerOn = r.ConfiguredBy, r.LastPowerOn
+	switch state := State(r.State); {
+	case state == Maintenance:
+		next.Address, next.Role = "", ""
+	case state.Rank() >= Configured.Rank() && n.goal.Installs():
+		next.Address, next.Role = cmp.Or(n.IP, r.Address), cmp.Or(next.Role, n.config.MachineType())
+	}
+	if !reflect.DeepEqual(r.Facts, identity.Facts{}) {
+		next.Facts = r.Facts
+	}
+	if n.machineStored && reflect.DeepEqual(next, n.machineRecord) {
+		return nil
+	}
+	n.machineRecord, n.machineStored = next, true
+	return []store.Machine{next}
+}

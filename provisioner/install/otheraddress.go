@@ -1,0 +1,46 @@
+package install
+
+import (
+	"context"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// otherAddressPolls is for how many PollIntervals a node must be found at another address before it
+// fails. A node with several ports may have a lease for a short time before it uses ip=.
+const otherAddressPolls = 20
+
+// otherAddress is about a node that is silent at its own address. It contains times and not numbers
+// of polls. On a real network, asking an unused address takes seconds, and on loopback no time.
+type otherAddress struct {
+	looked time.Time // when the node was last asked at its address from DHCP
+	found  time.Time // since when it has answered there
+}
+
+// checkOtherAddress looks for a node that is silent at its static address at its address from DHCP.
+// Talos ignores an argument ip= that it cannot read, and then uses DHCP.
+func (n *node) checkOtherAddress(ctx context.Context) error {
+	seen := n.observed()
+	if n.IP == "" || !seen.source.IsValid() || seen.source.String() == n.IP || stages[seen.stage].rank < stages[stageInitramfs].rank {
+		n.otherAddress = otherAddress{}
+		return nil
+	}
+	poll := n.c.opts.PollInterval
+	if time.Since(n.otherAddress.looked) < poll {
+		return nil
+	}
+	n.otherAddress.looked = time.Now()
+	host := seen.source.String()
+	o := n.c.opts.Prober.Probe(ctx, host)
+	switch {
+	case o.State != talos.Maintenance || n.c.confirm(n.Node, o) != "":
+		n.otherAddress.found = time.Time{}
+	case n.otherAddress.found.IsZero():
+		n.otherAddress.found = n.otherAddress.looked
+	case time.Since(n.otherAddress.found) >= otherAddressPolls*poll:
+		n.noteHardware(o)
+		return failed(CauseOtherAddress, "Talos is up in maintenance mode at %s, which DHCP gave it, but unreachable at its own address %s", host, n.IP)
+	}
+	return nil
+}

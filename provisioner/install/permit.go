@@ -1,0 +1,186 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// The plan was made some time ago. So a run observes the machine again, and asks the preflight, right
+// before each step that switches it off or wipes it (I15).
+
+// refusalCauses has the cause for each code of the preflight that a run can meet.
+var refusalCauses = map[preflight.Code]Cause{
+	preflight.CodeHeld: CauseHeld, preflight.CodeWrongMachine: CauseIdentity, preflight.CodeBMC: CauseBMC,
+	preflight.CodeInstalled: CauseConfigured, preflight.CodeInUse: CauseInUse, preflight.CodeVolumes: CauseVolumes,
+	preflight.CodeSingleNode: CauseEtcd, preflight.CodeEtcd: CauseEtcd, preflight.CodeWrongCluster: CauseWrongPKI,
+	preflight.CodeStaleEtcd: CauseStaleEtcd, preflight.CodeUnreachable: CauseTalos,
+	preflight.CodeDisksUnread: CauseVolumes, preflight.CodeWrongDisk: CauseVolumes, preflight.CodeNoDataDisk: CauseVolumes, preflight.CodeDiskInUse: CauseVolumes,
+	preflight.CodeDiskShared: CauseVolumes, preflight.CodeDiskBusy: CauseVolumes, preflight.CodeCephLabels: CauseVolumes,
+}
+
+// failureOf returns the failure that holds a node for a refusal.
+func failureOf(r preflight.Refusal) *Failure {
+	f := &Failure{Cause: cmp.Or(refusalCauses[r.Code], CauseInternal), Err: errors.New(r.Text), Hint: r.Hint, Hold: true}
+	if f.Cause == CauseEtcd {
+		f.Err = errors.New("etcd still needs it: " + r.Text)
+	}
+	return f
+}
+
+// observe observes the node's machine. It reads the holds afterwards, because observing takes time.
+func (n *node) observe(ctx context.Context, t observation.Target) (*observation.Machine, error) {
+	t.Node, t.NoBMC, t.Hosts = n.Node, true, []string{n.host(), n.plannedHost}
+	m, err := n.run.observer.One(ctx, t)
+	if err == nil {
+		m.Known.Hold, err = n.machine.Held(n.c.opts.Store)
+	}
+	if err == nil && n.outlet.Outlet != nil {
+		var outlets []store.Outlet
+		outlets, err = n.c.opts.Store.Outlets()
+		m.Known.Outlet = n.machine.OutletAmong(outlets)
+	}
+	if err != nil && ctx.Err() == nil {
+		return nil, &lifecycle.StoreError{Err: err}
+	}
+	return m, n.mayAct(ctx)
+}
+
+// check observes the machine for an action. An action with the BMC leaves its session open.
+func (n *node) check(ctx context.Context, action preflight.Action) (*observation.Machine, error) {
+	t := observation.Target{Loss: action == preflight.Reinstall || action == preflight.Wipe || action == preflight.Reboot && n.begun}
+	if action == n.cycleAction() && !n.manual {
+		t.BMC = func(ctx context.Context, _ inventory.Node) (bmc.Identity, error) {
+			if err := n.openBMC(ctx); err != nil {
+				return bmc.Identity{}, err
+			}
+			return n.session.Identity, nil
+		}
+	}
+	m, err := n.observe(ctx, t)
+	switch {
+	case err != nil:
+		return nil, err
+	case t.BMC != nil && m.BMCErr != nil:
+		return nil, m.BMCErr
+	case m.RunsConfig() && m.Conflict == "" && action != preflight.Wipe:
+		n.noteInstallation()
+	}
+	n.controlPlane = n.controlPlane || m.Role == observation.ControlPlane
+	if action != preflight.Reinstall || m.System != observation.Configured {
+		return m, nil
+	}
+	if n.goal.Installs() {
+		// Disks may have been added, filled or renamed since the plan.
+		if refusal, _ := n.c.findInstallDisk(ctx, n.config, m); refusal != nil {
+			return nil, refusal
+		}
+	}
+	if n.State() == Pending && n.snapshot().DataWipe != nil {
+		n.c.readUsage(ctx, m) // once in each attempt, because it takes long on a busy node (I12)
+	}
+	return m, nil
+}
+
+// preflight returns the permit for an action, or the failure that holds the node.
+func (n *node) preflight(ctx context.Context, action preflight.Action) (preflight.Permit, error) {
+	m, err := n.check(ctx, action)
+	if err != nil {
+		return preflight.Permit{}, err
+	}
+	return n.decide(ctx, m, action)
+}
+
+func (n *node) decide(ctx context.Context, m *observation.Machine, action preflight.Action) (preflight.Permit, error) {
+	permit, refusals := preflight.Check(m, action, n.consent(m))
+	if refusals != nil {
+		return permit, failureOf(refusals[0])
+	}
+	v, err := n.askGuards(ctx, m, action)
+	if err != nil {
+		return permit, err
+	}
+	return permit, n.authorize(action, preflight.Losses(m, action), v)
+}
+
+// cycleAction returns what the node's power cycle is for.
+func (n *node) cycleAction() preflight.Action {
+	switch {
+	case n.bootedOver:
+		return preflight.Reboot
+	case n.reinstall:
+		return preflight.Reinstall
+	}
+	return preflight.Install
+}
+
+// permitCycle renews the permit for the node's power cycle.
+func (n *node) permitCycle(ctx context.Context) error {
+	n.permit = preflight.Permit{}
+	m, err := n.check(ctx, n.cycleAction())
+	if err != nil {
+		return err
+	}
+	permit, err := n.decide(ctx, m, n.cycleAction())
+	if err == nil {
+		err = n.missedTurn(m)
+	}
+	if err != nil {
+		return err
+	}
+	n.permit = permit
+	return n.mayGoOn()
+}
+
+// permitRearm gets the permit for arming a machine that this run has switched off or wiped. A hold does not
+// count, because the machine would stay off, or empty.
+func (n *node) permitRearm(ctx context.Context) error {
+	if n.session != nil && n.permit.Covers(preflight.Arm) == nil {
+		return nil
+	}
+	m, err := n.check(ctx, n.cycleAction())
+	if err != nil {
+		return err
+	}
+	m.Known.Hold = nil
+	n.permit, err = n.decide(ctx, m, n.cycleAction())
+	return err
+}
+
+// consent returns what the person has allowed for this node.
+func (n *node) consent(m *observation.Machine) preflight.Consent {
+	record := n.snapshot()
+	consent := preflight.Consent{
+		Installation: record.FormerSystem, Volumes: n.run.WipeVolumes, DataLoss: n.acceptsDataLoss(), Begun: n.begun, InUse: n.run.trial.allows(n),
+		OtherDisks: (n.reinstall || record.Reinstall) && n.c.canSweep(n.Node, n.goal),
+	}
+	if m.Usage != nil || m.UsageErr != nil {
+		consent.Data = consentTo(record.DataWipe)
+	}
+	if n.manual {
+		// The plan has decided about its use, and it is in no trial, because the run switches nothing off. For
+		// the same reason, its silence is only expected if it was in maintenance.
+		consent.InUse, consent.Begun = true, n.foundEmpty
+	}
+	if record.FormerSystem == "" && n.cycled {
+		// It was silent when it was named. What has come up since this process switched it on was on its disk.
+		consent.Installation = m.Running.SystemVolume
+	}
+	return consent
+}
+
+// acceptsDataLoss reports whether the node may be wiped without a look at etcd. A machine in maintenance
+// is no member.
+func (n *node) acceptsDataLoss() bool { return n.run.AcceptDataLoss || n.foundEmpty }
+
+// noteInstallation notes that the run has met a configured Talos on the machine (I2, I11).
+func (n *node) noteInstallation() {
+	n.amend(func(r *store.Node) { r.ConfiguredBy = cmp.Or(r.ConfiguredBy, r.Run) })
+}

@@ -1,0 +1,63 @@
+package install
+
+import (
+	"context"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// A node may get its ip while it waits in maintenance at another address. It needs no power cycle
+// for that: its machine config is sent to where it is, and the config moves it to its ip.
+
+func (c *Controller) inMaintenance(n inventory.Node, o talos.Observation) bool {
+	return o.State == talos.Maintenance && c.fleet.IsNode(n, o.Facts)
+}
+
+// formerHost returns where this run confirmed the node in maintenance, if that is not its ip and the
+// node has not answered at its ip since. Otherwise it returns "".
+func (n *node) formerHost() string {
+	if r := n.snapshot(); n.IP != "" && r.SeenInMaintenance && r.Address != n.IP {
+		return r.Address
+	}
+	return ""
+}
+
+// followLease finds a node that has left its former address without a config. Our DHCP server
+// reserves the ip for it, so it moves there when it renews its lease.
+func (n *node) followLease(ctx context.Context) {
+	there := func(host string) bool { return n.c.inMaintenance(n.Node, n.c.opts.Prober.Probe(ctx, host)) }
+	former := n.formerHost()
+	if former == "" || there(former) {
+		return
+	}
+	for _, host := range []string{n.IP, leasedTo(n.c.leases(), []string{n.bootMAC()})} {
+		if host != "" && host != former && there(host) {
+			n.amend(func(r *store.Node) { r.Address = host })
+			return
+		}
+	}
+}
+
+// lookAtFormerHost finds a node that did not take a config whose answer was lost.
+func (n *node) lookAtFormerHost(ctx context.Context) (transition, error) {
+	host := n.formerHost()
+	if host == "" || step(n.snapshot().Step) != stepUnsure || !n.c.inMaintenance(n.Node, n.c.opts.Prober.Probe(ctx, host)) {
+		return transition{}, nil
+	}
+	return n.judgeUncertified(ctx, host)
+}
+
+// leaseInPlaceOfIP returns the address from DHCP at which a node waits for its config, or "". An
+// image that takes no ip= has its ip only if the card with the reservation booted.
+func (n *node) leaseInPlaceOfIP(ctx context.Context) string {
+	source := n.observed().source
+	if n.IP == "" || takesArguments(n.Node) || !n.goal.Installs() || !source.IsValid() || source.String() == n.IP {
+		return ""
+	}
+	if !n.c.inMaintenance(n.Node, n.c.opts.Prober.Probe(ctx, source.String())) {
+		return ""
+	}
+	return source.String()
+}

@@ -1,0 +1,149 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// awaitReady is the handler of Installed. The node joins its cluster, until Talos is running and
+// Kubernetes reports it as Ready. In a new cluster, one node bootstraps etcd before.
+func awaitReady(ctx context.Context, n *node) (transition, error) {
+	return n.watch(ctx, n.readyTimeLeft(), n.lookReady, func() (transition, error) {
+		if n.readyTimeLeft() > 0 {
+			return awaitReady(ctx, n)
+		}
+		return n.readyFailed()
+	})
+}
+
+// readyTimeLeft does not count while a control plane waits for a person, because the bootstrap waits for it. Nor does it
+// while a bootstrap step runs.
+func (n *node) readyTimeLeft() time.Duration {
+	since := latest(n.snapshot().Since, n.run.steps.lastWork())
+	if waited := n.run.waitedForPerson.Load(); waited != nil {
+		since = latest(since, *waited)
+	}
+	return remaining(since, n.c.budgets().ReadyTimeout)
+}
+
+func (n *node) lookReady(ctx context.Context) (transition, error) {
+	if err := n.bootstrap(ctx); err != nil {
+		return transition{}, err
+	}
+	for _, host := range n.hosts() {
+		running := n.admin.Inspect(ctx, host)
+		if !running.Reached || n.IP == "" && !n.c.fleet.IsNode(n.Node, running.Facts) {
+			continue
+		}
+		n.waiting.crashes, n.waiting.failures = running.Crashes, running.PersistentFailures()
+		if n.run.steps.failure() != nil && n.awaitsNetwork(running) {
+			return transition{State: Installed, Step: stepNoNetwork, Message: "runs as " + running.Kubernetes.Name + " in Kubernetes, and is not Ready: the bootstrap steps have stopped"}, nil
+		}
+		if n.defaultGoal && n.awaitsNetwork(running) {
+			return transition{State: Installed, Step: stepNoNetwork, Message: fmt.Sprintf(
+				"runs as %s in Kubernetes, which has no CNI, as set in the machine configs: install the CNI now, with the kubeconfig of `provision cluster kubeconfig %s`", running.Kubernetes.Name, n.Cluster)}, nil
+		}
+		if n.lastObstacle = notReady(running); n.lastObstacle != "" {
+			return transition{}, n.tellWaiting(cmp.Or(n.bootstrapWaits, n.lastObstacle))
+		}
+		n.rememberAddress(host, running.Version)
+		message := "is Ready in Kubernetes as " + running.Kubernetes.Name
+		if running.Kubernetes.Unregistered {
+			message = "runs its services and registers no Kubernetes node, as set in its machine config"
+		}
+		if len(n.waiting.failures) > 0 { // such as a manifest that Talos cannot read
+			message += ", but " + n.waiting.failureText() + "; see `provision cluster health " + n.Cluster + "`"
+		}
+		return transition{State: Ready, Message: message}, nil
+	}
+	n.lastObstacle = "its Talos API does not respond"
+	return transition{}, n.tellWaiting(n.lastObstacle)
+}
+
+// notReady says why a running node is not Ready yet, or returns "".
+func notReady(r talos.Running) string {
+	switch {
+	case r.Stage != "running" || !r.Ready:
+		reason := fmt.Sprintf("Talos is in stage %q", r.Stage)
+		if len(r.Unmet) > 0 {
+			reason += ", unmet: " + strings.Join(r.Unmet, ", ")
+		}
+		return reason
+	case r.Kubernetes.Unregistered: // its config says so, and Talos does not wait for Kubernetes either
+		return ""
+	case !r.Kubernetes.Registered:
+		return "Talos is running, but the node has not registered with Kubernetes yet"
+	case !r.Kubernetes.Ready:
+		return "Talos is running, but Kubernetes reports that the node " + r.Kubernetes.Name + " is not Ready"
+	}
+	return ""
+}
+
+// awaitsNetwork reports whether only a network plug-in is missing, which a person must install
+// after the cluster is up.
+func (n *node) awaitsNetwork(r talos.Running) bool {
+	others := slices.ContainsFunc(r.Unmet, func(unmet string) bool { return !strings.HasPrefix(unmet, "nodeReady: ") })
+	return stageInstalled[r.Stage] && r.Kubernetes.Registered && !r.Kubernetes.Ready && !others && !n.run.steps.bringCNI() && !n.c.bringsNetwork(n.Cluster)
+}
+
+// bringsNetwork reports whether the machine configs of a cluster install a network plug-in, or
+// manifests that may contain one.
+func (c *Controller) bringsNetwork(cluster string) bool {
+	for _, n := range c.current().of(cluster) {
+		if config, has, err := c.configOf(n); err != nil || has && config.BringsNetwork() {
+			return true
+		}
+	}
+	return false
+}
+
+func (n *node) readyFailed() (transition, error) {
+	timeout := n.c.budgets().ReadyTimeout
+	if n.c.clusterGrows(n.Cluster, timeout) {
+		return transition{}, nil
+	}
+	if waits := n.bootstrapWaits; waits != "" {
+		return transition{}, failed(CauseBootstrap, "etcd was not bootstrapped within %s: %s", timeout, n.waiting.withCrashes(waits))
+	}
+	failure := failed(CauseNotReady, "after %s %s", timeout, n.waiting.withCrashes(n.lastObstacle))
+	switch crashes := n.waiting.crashes; {
+	case len(crashes) > 0:
+		failure.Hint = fmt.Sprintf("check the machine config for the error that Talos reports; `talosctl logs %s --nodes %s` has the whole log; retry to continue waiting", crashes[0].Service, n.host())
+	case len(n.waiting.failures) > 0:
+		failure.Hint = "fix the machine config for the error that Talos reports; `talosctl logs controller-runtime --nodes " + n.host() + "` has the whole log; retry to continue waiting"
+	case !n.c.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
+		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see `provision cluster bootstrap " + n.Cluster + " --dry-run`, check the CNI's pods and retry"
+	case !n.c.bringsNetwork(n.Cluster):
+		failure.Hint = "the machine configs install no CNI, without which no node is Ready: install one, with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "` and retry"
+	case n.config.NetworkFromManifests() && strings.Contains(n.lastObstacle, "Ready"):
+		failure.Hint = "the CNI may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "` and retry"
+	}
+	return transition{}, failure
+}
+
+// clusterGrows reports whether a control plane of the run is not installed yet, or was installed
+// less than timeout ago. Before all of them are installed, etcd is not bootstrapped, and no node of
+// the cluster can be Ready.
+func (c *Controller) clusterGrows(cluster string, timeout time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, n := range c.nodes {
+		if n.Cluster != cluster || !n.config.ControlPlane() {
+			continue
+		}
+		record := n.snapshot()
+		state := State(record.State)
+		underway := !state.GivenUp() && !n.done() && state.Rank() < Installed.Rank()
+		fresh := state == Installed && time.Since(record.Since) < timeout
+		if underway || fresh {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,173 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/blang/semver/v4"
+
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// Everything that can be checked is checked before a machine is wiped (I12). The preflight decides whether
+// it may be wiped. This file finds out whether it can be installed afterwards: Render checks its config,
+// checkFit the cards and the disk that this config selects, and pullInstaller the image.
+
+// checkFit compares the machine config with the machine that is to be wiped, and notes its disks in m.
+// unknown says what could not be checked.
+func (c *Controller) checkFit(ctx context.Context, p PlanNode, m *observation.Machine) (refusal *Failure, unknown string) {
+	if !p.Until.Installs() {
+		return nil, ""
+	}
+	if remedy, err := p.config.CheckBoot(p.node); err != nil {
+		refusal = held(CauseMachineConfig, "it was not wiped, because it would not come back: %w", err)
+		refusal.Hint = remedy
+		return refusal, ""
+	}
+	if m.System != observation.Configured {
+		return nil, "its disks and its installer cannot be checked in advance, because there is no access to its Talos API"
+	}
+	if refusal, unknown = c.checkCardsBeforeWipe(ctx, p.node, p.config, m); refusal != nil {
+		return refusal, ""
+	}
+	refusal, unread := c.findInstallDisk(ctx, p.config, m)
+	return refusal, cmp.Or(unread, unknown)
+}
+
+// findInstallDisk notes in m the disks of a configured node, and the one that a machine config selects.
+func (c *Controller) findInstallDisk(ctx context.Context, config machineconfig.Config, m *observation.Machine) (refusal *Failure, unknown string) {
+	disks, err := c.adminOf(m.Node).Disks(ctx, m.Host)
+	if err != nil {
+		return nil, fmt.Sprintf("its disks cannot be checked in advance: %v", err)
+	}
+	target, err := config.SelectDisk(wiped(disks))
+	if err != nil {
+		return c.withDiskHint(m.Node, nil, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
+	}
+	if m.Disks, m.InstallDisk = disks, target.DevPath; target.Members != nil {
+		m.Mirror = target
+	}
+	return nil, ""
+}
+
+// wiped returns the disks as they will be after the wipe, without a system.
+func wiped(disks []talos.Disk) []talos.Disk {
+	for i := range disks {
+		disks[i].System = false
+	}
+	return disks
+}
+
+// judgeWipe decides about a machine that was named with --reinstall.
+func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.Machine, request Request) PlanNode {
+	if refusal := cannotWipe(p.node); refusal != nil && (m.RunsConfig() || p.installedBy != "" || m.Role == observation.ControlPlane) {
+		return p.refuse(refusal)
+	}
+	refusal, unknown := c.checkFit(ctx, p, m)
+	if refusal != nil {
+		return p.refuse(refusal)
+	}
+	m.Declared, p.InstallDisk = declaredVolumes(p.config.Data()), m.InstallDisk
+	if p = p.permitted(m, preflight.Reinstall, c.consentOf(p, request)); p.failure != nil {
+		return p
+	}
+	reason := []string{"a configured Talos will be wiped: named with --reinstall"}
+	if !m.RunsConfig() {
+		reason[0] = "whatever is on its disk will be wiped: named with --reinstall"
+	}
+	if m.Volumes == nil {
+		p.Destroys = []string{"all of its system disk, including any user volume on it, and old system volumes on other disks; they cannot be read in advance"}
+	}
+	if m.System == observation.Unproven && m.Powered() == observation.No {
+		p.Warnings = append(p.Warnings, "its BMC reports that it is off, so the Talos at its address may run on another machine; nothing is wiped while that Talos responds")
+	}
+	if isOlder(p.node.TalosVersion, m.Running.Version) {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("it runs Talos %s, and will get the older %s from the inventory: fix talosVersion to keep its version", m.Running.Version, p.node.TalosVersion))
+	}
+	switch {
+	case m.Role == observation.UnknownRole:
+		p.Warnings = append(p.Warnings, "its role is unknown, so it may be a control plane, and etcd was not checked")
+	case m.Role == observation.Worker:
+	case request.AcceptDataLoss:
+		reason = append(reason, "its copy of the cluster's data is lost, as --accept-data-loss allows")
+	default:
+		reason = append(reason, "it is removed from etcd first, and the other control planes wait for it")
+	}
+	p.Warnings = append(p.Warnings, c.vipWarnings(ctx, m, !request.AcceptDataLoss)...)
+	if unknown != "" {
+		reason = append(reason, unknown)
+	}
+	return p.decide(ActionInstall, strings.Join(reason, "; "))
+}
+
+// isOlder reports whether both versions are known, and the first one is older.
+func isOlder(version, than string) bool {
+	a, errA := semver.ParseTolerant(version)
+	b, errB := semver.ParseTolerant(than)
+	return errA == nil && errB == nil && a.LT(b)
+}
+
+// checkSameMachine refuses to go on with a reinstallation if the node's BMC has another machine than the one
+// that the unfinished run began with. A daemon names the node again without a person (I15).
+func (c *Controller) checkSameMachine(p PlanNode, m *observation.Machine, unfinished string) *Failure {
+	if !p.Reinstall || unfinished == "" {
+		return nil
+	}
+	before, errMachine := machines.At(c.opts.Store, p.node)
+	r, errRecord := before.Record(c.opts.Store)
+	switch err := errors.Join(errMachine, errRecord); {
+	case err != nil:
+		return held(CauseInternal, "read which machine run %s was reinstalling: %w", unfinished, err)
+	case before.ID == m.Known.ID || r.Run != unfinished || !r.Reinstall || !touched(r):
+		return nil
+	}
+	f := held(CauseIdentity, "run %s started reinstalling it, and its BMC at %s now reports another machine", unfinished, p.BMC)
+	f.Hint = "fix bmc.address or the cabling; to wipe this machine, pass it to --reinstall again"
+	return f
+}
+
+// puller is an Admin that can let a node pull an image.
+type puller interface {
+	Pull(ctx context.Context, host, image string, progress func(string)) error
+}
+
+var _ puller = talos.Admin{}
+
+// pullInstaller lets a node that is to be wiped pull the installer of its config. A wrong tag or a
+// registry out of reach would otherwise be found when the node is gone.
+func (n *node) pullInstaller(ctx context.Context) error {
+	admin, pulls := n.admin.(puller)
+	image := n.config.Install().Image
+	if !pulls || n.pulled || n.begun || !n.reinstall || image == "" || n.snapshot().FormerSystem == "" {
+		return nil
+	}
+	if err := n.tell("pulling its installer before the wipe: " + image); err != nil {
+		return err
+	}
+	err := admin.Pull(ctx, n.plannedHost, image, nil)
+	if n.pulled = true; err == nil || errors.Is(err, talos.ErrNotSupported) || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return held(CauseInstaller, "it was not wiped, because it cannot pull its installer: %w", err)
+}
+
+// isFormer reports whether the running installation is the one that the run had to wipe. A new
+// installation can have the same version, schematic, name and disk, but it has new partitions.
+func (n *node) isFormer(running talos.Running) bool {
+	former := n.snapshot().FormerSystem
+	return former != "" && running.SystemVolume == former
+}
+
+// reinstalledAlready reports whether the unfinished run has already wiped and installed the
+// machine. Repeating the command must not wipe it again (I8).
+func reinstalledAlready(r store.Node, unfinished string) bool {
+	return unfinished != "" && r.Run == unfinished && r.Reinstall && State(r.State).Rank() >= Configured.Rank()
+}

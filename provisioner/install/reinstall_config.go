@@ -1,0 +1,45 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/config/drift"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// judgeConfig compares the config that a node is to be installed with and its past. It refuses one that has lost
+// patches (I20), and names the keys that a reinstallation changes.
+func (c *Controller) judgeConfig(ctx context.Context, p PlanNode, m *observation.Machine) PlanNode {
+	if p.Action != ActionInstall && p.Action != ActionConfigure || p.config.Data() == nil {
+		return p
+	}
+	var found drift.Node
+	_, was := path.Split(p.Was)
+	err := p.config.Lacks(p.node, machineconfig.Config{}, was)
+	if reader, reads := c.adminOf(p.node).(drift.Reader); err == nil && reads && p.Reinstall && m.System == observation.Configured {
+		found, err = drift.Of(ctx, reader, m.Host, p.node, p.config)
+	}
+	keys := make([]string, 0, len(found.Keys))
+	for _, k := range found.Keys {
+		if k.Path != drift.Unstored.Path {
+			keys = append(keys, k.String())
+		}
+	}
+	switch problem, is := errors.AsType[*machineconfig.Problem](err); {
+	case is && (problem.Finding.Rule == inventory.RuleConfigUnread || problem.Finding.Rule == inventory.RuleConfigMissing):
+		f := failed(CauseMachineConfig, "%s", problem.Finding.Message)
+		f.Hint, p.Destroys, p.MayBeInUse = problem.Finding.Hint, nil, false
+		return p.refuse(f)
+	case err != nil:
+		p.Warnings = append(p.Warnings, fmt.Sprintf("its new machine config cannot be compared with the running one: %v", err))
+	case len(keys) > 0:
+		p.Warnings = append(p.Warnings, "its new machine config differs from the running one: "+strings.Join(keys, ", "))
+	}
+	return p
+}

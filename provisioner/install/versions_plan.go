@@ -1,0 +1,149 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// componentReader is an Admin that tells which images of Kubernetes a node runs. talos.Admin implements it.
+type componentReader interface {
+	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
+}
+
+// versionsTimeout is how long a plan waits for the control planes to tell their versions.
+const versionsTimeout = 5 * time.Second
+
+// getsConfig reports whether a run would begin to install the node with a machine config.
+func (p PlanNode) getsConfig() bool {
+	return (p.Action == ActionInstall || p.Action == ActionConfigure) && p.config.Data() != nil
+}
+
+// judgeJoining holds each node whose machine config has versions that do not fit its Talos or its cluster, or secrets that
+// the cluster rejects (I12).
+func (c *Controller) judgeJoining(ctx context.Context, plan *Plan, known *machines.Known) {
+	if !slices.ContainsFunc(plan.Nodes, PlanNode.getsConfig) {
+		return
+	}
+	staying := c.stayingControlPlanes(*plan, known)
+	var configs []machineconfig.Config
+	var reading sync.WaitGroup // so that a silent control plane costs one timeout
+	reading.Go(func() { configs = c.readControlPlaneConfigs(ctx, staying) })
+	cluster, silent := c.readVersions(ctx, *plan, staying)
+	reading.Wait()
+	for i, p := range plan.Nodes {
+		if !p.getsConfig() {
+			continue
+		}
+		if p = p.withVersions(cluster); p.getsConfig() && len(cluster.APIServers) == 0 && len(silent) > 0 {
+			p.Warnings = append(p.Warnings, "its Kubernetes and etcd versions were not compared with the cluster's, because they cannot be read from "+wording.FoldNames(silent))
+		}
+		plan.Nodes[i] = p.withSecrets(configs)
+	}
+}
+
+// withVersions only warns of the skew that the next upgrade ends. A commit may add a node and raise kubernetesVersion, and that
+// upgrade waits for the node.
+func (p PlanNode) withVersions(cluster versions.Cluster) PlanNode {
+	faults := versions.Check(versions.Node{Talos: p.TalosVersion, Images: p.config.Images()}, cluster)
+	fault, refused := faults.First(versions.Unsupported, versions.Behind, versions.FarAhead, versions.EtcdFlags, versions.EtcdDowngrade)
+	if refused {
+		f := held(CauseMachineConfig, "its machine config would start %s", fault)
+		f.Hint, p.Destroys, p.MayBeInUse = versionsHint(fault, cluster), nil, false
+		return p.refuse(f)
+	}
+	if fault, differs := faults.First(versions.Ahead, versions.Downgrade); differs {
+		p.Warnings = append(p.Warnings, "its machine config starts "+fault.String())
+	}
+	return p
+}
+
+func versionsHint(fault versions.Fault, cluster versions.Cluster) string {
+	switch runs := versions.Of(cluster.Replaced[talos.APIServer]); {
+	case fault.Rule == versions.EtcdDowngrade:
+		return fmt.Sprintf("give it the talosVersion and the cluster.etcd.image of the other control planes, which run etcd 3.%d", cluster.EtcdStorage)
+	case fault.Rule == versions.EtcdFlags:
+		return "remove cluster.etcd.image, or fix its tag or talosVersion"
+	case runs != "":
+		return "set kubernetesVersion, and the tag of each image that has a digest, to v" + runs + ", which the cluster runs"
+	}
+	return "give all images of Kubernetes a version that its Talos supports; `provision inventory validate` shows where they are"
+}
+
+// readVersions asks the control planes that the run leaves alone. Silence is no reason to hold a node, because the preflight
+// guards what would be wiped.
+func (c *Controller) readVersions(ctx context.Context, plan Plan, staying []nodeAt) (cluster versions.Cluster, silent []string) {
+	ctx, cancel := context.WithTimeout(ctx, versionsTimeout)
+	defer cancel()
+	needsEtcd := slices.ContainsFunc(plan.Nodes, func(p PlanNode) bool { return p.getsConfig() && p.config.ControlPlane() })
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, cp := range staying {
+		admin := c.adminOf(cp.node)
+		reader, reads := admin.(componentReader)
+		if !reads {
+			continue
+		}
+		asking.Go(func() {
+			specs, err := reader.Components(ctx, cp.host)
+			var etcd talos.MemberStatus
+			if needsEtcd && len(specs) > 0 {
+				etcd, _ = admin.EtcdStatus(ctx, cp.host)
+			}
+			storage, _ := versions.Minor(etcd.StorageVersion)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				silent = append(silent, cp.node.Name)
+			}
+			if cluster.EtcdStorage = max(cluster.EtcdStorage, storage); versions.Of(specs[talos.APIServer].Image) != "" {
+				cluster.APIServers = append(cluster.APIServers, specs[talos.APIServer].Image)
+			}
+		})
+	}
+	if asking.Wait(); len(cluster.APIServers) > 0 {
+		cluster.Replaced = versions.Images{talos.APIServer: slices.MinFunc(cluster.APIServers, versions.Compare)}
+	}
+	slices.Sort(silent)
+	return cluster, silent
+}
+
+type nodeAt struct {
+	node inventory.Node
+	host string
+}
+
+// stayingControlPlanes returns those of the plan that run a config and keep it, and those that the plan has not observed.
+func (c *Controller) stayingControlPlanes(plan Plan, known *machines.Known) (staying []nodeAt) {
+	planned := map[string]PlanNode{}
+	for _, p := range plan.Nodes {
+		planned[p.Node] = p
+	}
+	observer := c.observer(known)
+	for _, n := range c.current().of(plan.Cluster) {
+		switch p := planned[n.Name]; {
+		case p.configured != nil:
+			if p.role == observation.ControlPlane && (!p.Reinstall || p.failure != nil) {
+				staying = append(staying, nodeAt{n, p.host})
+			}
+		case p.Action != "" && p.Action != ActionSkip, n.MachineType() == "worker", observation.Removed(known, n):
+		case observer.PlannedRole(n) == observation.ControlPlane:
+			if host := cmp.Or(n.IP, known.Find(n, identity.Facts{}).Address); host != "" {
+				staying = append(staying, nodeAt{n, host})
+			}
+		}
+	}
+	return staying
+}

@@ -1,0 +1,71 @@
+package install
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// repeatInterval is how soon the same obstacle is told again, if a node goes back and forth.
+const repeatInterval = time.Minute
+
+// waiting is what the run has told about a node that has its config and is not Ready.
+type waiting struct {
+	crashes  []talos.Crash // at its last answer
+	failures []talos.Failure
+	last     string
+	told     map[string]time.Time
+}
+
+// tellWaiting stores an event if the node waits for something else than before. Crashes come first,
+// because they explain the rest.
+func (n *node) tellWaiting(obstacle string) error {
+	w := &n.waiting
+	key, message := obstacle, "not Ready yet: "+obstacle
+	if len(w.crashes) > 0 {
+		key, message = w.crashKey(), w.crashText()
+	} else if len(w.failures) > 0 {
+		key, message = w.failures[0].Source, message+"; "+w.failureText()
+	}
+	if key == w.last || time.Since(w.told[key]) < repeatInterval {
+		return nil
+	}
+	if w.told == nil {
+		w.told = map[string]time.Time{}
+	}
+	w.last, w.told[key] = key, time.Now()
+	return n.tell(message)
+}
+
+// crashKey leaves out the lines from the logs, because their time stamps differ at each restart.
+func (w *waiting) crashKey() string {
+	var key strings.Builder
+	for _, c := range w.crashes {
+		reason, _, _ := strings.Cut(c.Message, "(last log")
+		key.WriteString(c.Service + reason)
+	}
+	return key.String()
+}
+
+func (w *waiting) crashText() string {
+	list := make([]string, 0, len(w.crashes))
+	for _, c := range w.crashes {
+		list = append(list, c.Service+" has crashed: "+c.Message)
+	}
+	return strings.Join(list, "; ")
+}
+
+func (w *waiting) failureText() string {
+	list := make([]string, 0, len(w.failures))
+	for _, f := range w.failures {
+		list = append(list, f.String())
+	}
+	return strings.Join(list, "; ")
+}
+
+// withCrashes adds the crashes and the failing controllers to the reason of a failure.
+func (w *waiting) withCrashes(reason string) string {
+	return strings.Join(slices.DeleteFunc([]string{reason, w.crashText(), w.failureText()}, func(text string) bool { return text == "" }), "; ")
+}
