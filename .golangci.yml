@@ -86,7 +86,7 @@ linters:
       - path: _test\.go$|^(e2e|docs)/
         linters: [gosec]
       # A path from a flag or the environment is the user's own choice. The servers keep this rule.
-      - path: ^cmd/
+      - path: ^(cmd|internal/(cli|setup|safety/reach|util/owner))/
         text: G703
       # A comment that explains a finding may stay where the rule is off.
       - linters: [nolintlint]
@@ -98,7 +98,7 @@ linters:
       - text: G124
         path: ^provisioner/web/login\.go$
       - text: G204
-        path: ^(cmd/provision/(console|guard)|inventory/program/program|provisioner/store/storetest/etcd)(_linux)?\.go$
+        path: ^(internal/cli/(console|guard)|inventory/program/program|provisioner/store/storetest/etcd)(_linux)?\.go$
       - text: G402
         path: ^(bmc/tls|provisioner/talos/handshake)\.go$
       - text: G404

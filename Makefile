@@ -108,9 +108,9 @@ e2e-cluster: deps-cluster ## Install, change and upgrade clusters of real Talos 
 e2e-vm: deps-vm ## Install, upgrade, roll back and wipe real Talos on a machine in QEMU (root; two idle cores)
 	$(STATIC) E2E=required CLUSTER=vm go test $(GOTEST) -timeout 180m -v -run TestAVirtualMachine $(TESTFLAGS) ./e2e/cluster
 
-unraced: deps ## Choose again, by coverage, the tests of cmd/provision that `make e2e` runs without the race detector
-	$(STATIC) go test -c -vet=off -coverpkg=./... -o bin/tests/coverage.test ./cmd/provision
-	$(STATIC) E2E=required go run -C cmd/provision ../../e2e/internal/unraced '$(CURDIR)/bin/tests/coverage.test'
+unraced: deps ## Choose again, by coverage, the tests of e2e/cli that `make e2e` runs without the race detector
+	$(STATIC) go test -c -vet=off -coverpkg=./... -o bin/tests/coverage.test ./e2e/cli
+	$(STATIC) E2E=required go run -C e2e/cli ../../e2e/internal/unraced '$(CURDIR)/bin/tests/coverage.test'
 
 chaos: ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make, and as many stops of a daemon
 	$(STATIC) CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos

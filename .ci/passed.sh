@@ -12,7 +12,7 @@ FIRMWARE_INPUTS=(
 )
 RELEASE_INPUTS=(
   deploy Dockerfile .dockerignore .github LICENSE tools e2e/install
-  cmd/provision/settings ':(glob)cmd/provision/serve*.go' docs/examples docs/install.md docs/operations.md
+  cmd/provision/settings ':(glob)internal/cli/serve*.go' docs/examples docs/install.md docs/operations.md
 )
 # Go's test cache does not see the files that the child process of a test reads, such as a Helm chart.
 PROGRAMS_INPUTS=(. ':!*.go' ':!*.md')

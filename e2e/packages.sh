@@ -16,7 +16,7 @@ shift
 WITHOUT_DETECTOR=(
 	# The product runs in other processes, which do not have the detector.
 	./cmd/fleetsim ./e2e/chaos
-	# The raced fleet tests of cmd/provision run these emulators.
+	# The raced fleet tests of e2e/cli run these emulators.
 	./bmc/redfishtest ./e2e/firmware ./e2e/fleet ./e2e/internal/contract ./e2e/kubeapi ./e2e/talosnode
 	# They also run the one loop over nodes that each of these has. Their own tests mostly generate configs.
 	./internal/setup/adopt ./internal/setup/migrate ./provisioner/machineconfig

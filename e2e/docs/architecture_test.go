@@ -16,7 +16,7 @@ type arrows map[string][]string
 
 func drawnArrows(t *testing.T) arrows {
 	t.Helper()
-	diagram := regexp.MustCompile("(?m)^cmd/provision -+> [^`]*").FindString(userdocs.Text(t, root, "docs/architecture.md")) // to the end of its block
+	diagram := regexp.MustCompile("(?m)^internal/cli -+> [^`]*").FindString(userdocs.Text(t, root, "docs/architecture.md")) // to the end of its block
 	drawn := arrows{}
 	for _, line := range regexp.MustCompile(`(?m)^([a-z/]+) -+> ([a-z/, ]+)$`).FindAllStringSubmatch(diagram, -1) {
 		for to := range strings.SplitSeq(line[2], ", ") {
@@ -26,8 +26,8 @@ func drawnArrows(t *testing.T) arrows {
 			drawn[line[1]], drawn[to] = append(drawn[line[1]], to), nil
 		}
 	}
-	if len(drawn["cmd/provision"]) == 0 {
-		t.Fatal("docs/architecture.md has no diagram that starts at cmd/provision")
+	if len(drawn["internal/cli"]) == 0 {
+		t.Fatal("docs/architecture.md has no diagram that starts at internal/cli")
 	}
 	return drawn
 }

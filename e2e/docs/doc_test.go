@@ -1,6 +1,6 @@
 // Package docs proves that the commands in the documentation work. Every command of a block is
 // executed in an environment for its page, or proven in another way that a table of rules names.
-// The tests of cmd/provision parse every command line, and load the snippets.
+// The tests of internal/cli parse every command line, and load the snippets.
 package docs
 
 import (

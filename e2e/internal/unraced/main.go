@@ -1,5 +1,5 @@
 // Command unraced writes the list of tests that `make e2e` runs without the race detector.
-// `make unraced` starts it in the folder of cmd/provision, with that package's test binary.
+// `make unraced` starts it in the folder of e2e/cli, with that package's test binary.
 //
 // It runs each test alone with a coverage profile. A test is listed if the tests that are
 // not listed reach every go statement and every lock that it reaches.

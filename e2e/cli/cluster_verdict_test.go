@@ -1,0 +1,97 @@
+package cli_test
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// untilVerdict waits for a verdict on the daemon's only cluster, and returns it.
+func (d *daemonProcess) untilVerdict(want web.ClusterStatus) web.ClusterHealth {
+	d.t.Helper()
+	var all []web.ClusterHealth
+	d.until("the cluster to be "+string(want), func() bool {
+		var err error
+		all, err = d.ClusterHealths(d.t.Context(), "")
+		return err == nil && len(all) == 1 && all[0].Status == want
+	})
+	return all[0]
+}
+
+// verdictMetrics are those that only a running cluster has.
+var verdictMetrics = []string{
+	"provision_cluster_health", "provision_etcd_db_size_bytes", "provision_etcd_db_in_use_bytes", "provision_etcd_db_quota_bytes",
+	"provision_certificate_expiry_timestamp_seconds",
+}
+
+// withVerdict adds the metrics of a running cluster to a scrape.
+func (s scraped) withVerdict(t *testing.T) scraped {
+	t.Helper()
+	running := newRemoteSite(t, probedSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}}, "").Fleet)
+	running.daemon.untilVerdict(web.ClusterHealthy)
+	other := running.scrape(t)
+	for _, name := range verdictMetrics {
+		s = s.with(other, name)
+	}
+	return s
+}
+
+func TestI23AFullEtcdIsUnhealthyEverywhereUntilThePrintedRemedyHasRun(t *testing.T) {
+	t.Parallel()
+	const size, inUse, quota = 1900 << 20, 300 << 20, 2 << 30
+	s := restoreSite{upgradeSite: probedSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}}, "")}
+	remote := newRemoteSite(t, s.Fleet)
+	d := remote.daemon
+	d.untilVerdict(web.ClusterHealthy)
+	s.SetEtcdSize("prod", size, inUse)
+	if !s.RaiseAlarm("prod", s.Machines()[0].Name, machine.EtcdMemberAlarm_NOSPACE) {
+		t.Fatal("the first machine is no member of etcd")
+	}
+	first := d.untilVerdict(web.ClusterUnhealthy)
+	var verdict web.ClusterHealth
+	d.until("a sweep that began after the alarm", func() bool {
+		verdict = d.untilVerdict(web.ClusterUnhealthy)
+		return verdict.Checked.After(first.Checked)
+	})
+	if len(verdict.Findings) != 1 || verdict.Findings[0].Code != "etcd-alarm" || verdict.Findings[0].Subject != "NOSPACE" {
+		t.Errorf("the API has the findings %+v", verdict.Findings)
+	}
+	metrics := remote.scrape(t)
+	for name, want := range map[string]float64{
+		"provision_cluster_health status=Unhealthy": 1, "provision_cluster_health": 1, "provision_node_sync status=OutOfSync": 0,
+		"provision_etcd_db_size_bytes": size, "provision_etcd_db_in_use_bytes": inUse, "provision_etcd_db_quota_bytes": quota,
+	} {
+		if words := strings.Fields(name); metrics.sum(words[0], words[1:]...) != want {
+			t.Errorf("%s is %v, want %v", name, metrics.sum(words[0], words[1:]...), want)
+		}
+	}
+	var report health.Report
+	checked := s.provision("cluster", "health", "prod", "-o", "json")
+	isAlarm := func(f health.Finding) bool { return f.Code == "etcd-alarm" }
+	if json.Unmarshal([]byte(checked.out), &report) != nil || report.Status != health.Unhealthy || report.Drifted || !slices.ContainsFunc(report.Findings, isAlarm) {
+		t.Errorf("cluster health says:\n%s%s", checked.out, checked.err)
+	}
+	status, plan := s.provision("status"), s.provision("reboot", "--cluster", "prod", "--dry-run")
+	status.says(t, exitDone, "NOSPACE", "Cluster prod is Unhealthy; etcd has 1.9 GiB of 2.0 GiB (300 MiB in use)")
+	plan.says(t, exitRefused, "etcd-alarm", "provision cluster defrag prod")
+	for _, drift := range []string{"drift", "OutOfSync", "out of sync"} {
+		if said := status.out + plan.out + plan.err; strings.Contains(said, drift) {
+			t.Errorf("the alarm counts as %s:\n%s", drift, said)
+		}
+	}
+
+	s.runPrinted(status, "provision cluster defrag", "--yes", "--no-drain").says(t, exitDone) // this fleet has no Kubernetes API
+	d.until("a verdict without the alarm and the unused space", func() bool {
+		verdict = d.untilVerdict(web.ClusterHealthy)
+		etcd, _ := verdict.FullestEtcd()
+		return etcd.Size == inUse && len(verdict.Findings) == 0
+	})
+	s.provision("cluster", "health", "prod").says(t, exitDone, "prod is healthy")
+}

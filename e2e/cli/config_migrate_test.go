@@ -1,0 +1,71 @@
+package cli_test
+
+import (
+	"encoding/json"
+	"regexp"
+	"strings"
+	"testing"
+
+	gocmp "github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/internal/setup/migrate"
+)
+
+// followRefusal returns the command with which config migrate refuses.
+func (s upgradeSite) followRefusal() []string {
+	s.t.Helper()
+	r := s.provision("config", "migrate", "--yes")
+	command := regexp.MustCompile(`(?m)^ +provision (.*)$`).FindStringSubmatch(r.err)
+	if r.says(s.t, exitRefused); command == nil {
+		s.t.Fatalf("it names no command:\n%s", r.err)
+	}
+	return append(strings.Fields(command[1]), "--config", s.ConfigFile())
+}
+
+func TestAMigratedClusterIsRolledOutWithoutAReboot(t *testing.T) {
+	t.Parallel()
+	const patch = `machine:
+  kernel: {modules: [{name: nbd}]}
+  sysctls: {vm.nr_hugepages: "8"}
+  kubelet: {extraConfig: {maxPods: 200}}
+  nodeLabels: {zone: a}
+  registries: {mirrors: {docker.io: {endpoints: ["https://mirror.example.com"]}}}
+cluster:
+  apiServer: {extraArgs: {event-ttl: 2h}}
+`
+	s := newRenderedSite(t, fleet.Config{Kubernetes: true, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}}, "v1.35.0", patch)
+	upgrade := s.followRefusal()
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", before, after)
+	provision(t, append(upgrade, "--yes")...).says(t, exitDone)
+	boots := s.boots()
+
+	s.provision("config", "migrate", "--dry-run").says(t, exitDone, "\n+kind: KubeletConfig\n", "SecurityProfileConfig")
+	s.provision("config", "migrate").says(t, exitRefused, "--yes")
+	s.provision("config", "diff").says(t, exitDone)
+	s.provision("config", "migrate", "--yes").says(t, exitDone, "provision config apply --cluster prod")
+	s.provision("inventory", "validate", "--strict").says(t, exitDone)
+	s.provision("config", "diff").says(t, exitFailed, "move unchanged")
+	s.apply().says(t, exitDone)
+	s.provision("config", "diff").says(t, exitDone)
+	if diff := gocmp.Diff(boots, s.boots()); diff != "" || s.stores("kind: KernelModuleConfig") != 2 || s.stores("kind: KubeAPIServerConfig") != 1 {
+		t.Errorf("%d nodes have the documents; boots:\n%s", s.stores("kind: KernelModuleConfig"), diff)
+	}
+	s.wantPending()
+	s.provision("config", "migrate").says(t, exitDone, "Nothing to migrate")
+}
+
+func TestCompleteConfigsAreAdoptedAndThenMigrated(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}})
+	provision(t, s.followRefusal()...).says(t, exitDone)
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", before, after)
+	r := s.provision("config", "migrate", "--yes", "-o", "json")
+	var plan struct {
+		migrate.Plan
+		Written bool
+	}
+	if r.says(t, exitDone); json.Unmarshal([]byte(r.out), &plan) != nil || !plan.Written || plan.Nodes != 2 {
+		t.Errorf("the result is %s", r.out)
+	}
+}

@@ -1,0 +1,118 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// client is the daemon that a command asks.
+type client struct {
+	daemon.Client
+	// remote is the same daemon if it is in another process. Otherwise it is nil.
+	remote *web.Client
+}
+
+// own reports whether the daemon is in this process. Then its work ends with the command.
+func (d client) own() bool { return d.remote == nil }
+
+// withDaemon calls command with the daemon that --server names, or the one that runs on this host. If
+// there is none, it starts one in this process, which does what the command needs. It gives the error
+// of the command its exit status.
+func (s *session) withDaemon(ctx context.Context, n need, command func(context.Context, client) error) error {
+	remote, err := s.config.Daemon(ctx)
+	if err != nil {
+		return err
+	}
+	if remote == nil {
+		return s.withOwnDaemon(ctx, n, command)
+	}
+	defer remote.Close()
+	if n.kubeconfig != "" {
+		return usageError("--kubeconfig is a local file, but the daemon does the work: omit it (a control plane node provides one), or stop the daemon until this command has finished")
+	}
+	return webStatus(command(ctx, client{remote, remote}))
+}
+
+// askDaemon returns a list from the state. The list is never nil, because nil would be null in JSON.
+func askDaemon[T any](ctx context.Context, s *session, ask func(client) ([]T, error)) (list []T, err error) {
+	err = s.withDaemon(ctx, need{duty: daemon.Reads}, func(_ context.Context, d client) error {
+		if list, err = ask(d); err == nil && len(list) == 0 && d.own() {
+			s.warnOfMissingInventory()
+		}
+		return err
+	})
+	return append([]T{}, list...), err
+}
+
+// warnOfMissingInventory keeps a command in the wrong directory from looking like an empty fleet.
+func (s *session) warnOfMissingInventory() {
+	if s.config.Serve.Git.URL == "" && !exists(s.config.Inventory) {
+		say(s.errOut, "warning: no inventory found at %s: change to the directory with provision.yaml, or pass --config, --inventory or --server\n", settings.Absolute(s.config.Inventory))
+	}
+}
+
+// runningDaemon returns the daemon for a command that makes no sense with a daemon of its own.
+func (s *session) runningDaemon(ctx context.Context) (*web.Client, error) {
+	remote, err := s.config.Daemon(ctx)
+	if err == nil && remote == nil {
+		err = errNoDaemon()
+	}
+	return remote, err
+}
+
+func errNoDaemon() error {
+	return &statusError{exitFailed, "no daemon responds: see `systemctl status provision`, or name one with --server URL"}
+}
+
+// tellLooking says who looks at machines, because a plan takes a while.
+func (s *session) tellLooking(d client, at string) {
+	who := "the daemon is checking"
+	if d.own() {
+		who = "checking"
+	}
+	say(s.errOut, "%s %s ...\n", who, at)
+}
+
+// webStatus returns an error of the daemon with its exit status.
+func webStatus(err error) error {
+	var failed *web.Error
+	var told *statusError
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, context.Canceled), errors.As(err, &told):
+		return err
+	case !errors.As(err, &failed):
+		return &statusError{exitFailed, err.Error()}
+	}
+	message := failed.Error()
+	if failed.Code == web.CodeBusy && len(failed.Busy) > 0 {
+		message += "; watch it with `provision events --follow --cluster " + failed.Busy[0].Cluster + "`"
+	}
+	switch failed.Code {
+	case web.CodeInvalid, web.CodeNotFound:
+		return &statusError{exitUsage, message}
+	case web.CodeBusy, web.CodePlanChanged:
+		return &statusError{exitRefused, message}
+	default:
+		return &statusError{exitFailed, message}
+	}
+}
+
+// decode converts a part of a daemon's answer, which is plain JSON, to its own type.
+func decode[T any](answer any) (value T, err error) {
+	raw, err := json.Marshal(answer)
+	if err == nil {
+		err = json.Unmarshal(raw, &value)
+	}
+	if err != nil {
+		return value, fmt.Errorf("read the daemon's response: %w; the CLI and the daemon may have different versions", err)
+	}
+	return value, nil
+}

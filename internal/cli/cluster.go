@@ -1,0 +1,47 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+func clusterCommand(a *app) *cobra.Command {
+	return group(&cobra.Command{
+		Use:   "cluster",
+		Short: "Generate a cluster's configs, get its kubeconfig, check its health",
+		Long: `Nodes are installed with machine configs. init generates them, or you can bring
+your own. adopt imports them from a running cluster.
+See ` + wording.ManualURL("clusters.md"),
+		Example: `  provision cluster init k8s-prod`,
+	}, clusterInitCommand(a), clusterAdoptCommand(a), clusterBootstrapCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a), clusterDefragCommand(a), clusterBackupCommand(a), clusterRestoreCommand(a),
+		clusterRotateCommand(a))
+}
+
+// openCluster reads the inventory, and the talosconfig that it names for the cluster.
+func (a *app) openCluster(ctx context.Context) (*health.Cluster, error) {
+	if err := a.needCluster(ctx); err != nil {
+		return nil, err
+	}
+	c, err := a.loadConfig()
+	if err != nil {
+		return nil, err
+	}
+	tree, err := a.loadInventory(c)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := a.chosen(tree)
+	if err != nil {
+		return nil, err
+	}
+	r, err := configured(health.Open(a.flags.cluster, nodes, machineconfig.Source{Inventory: c.Inventory}))
+	if err == nil {
+		r.SetPeers(tree.Nodes)
+	}
+	return r, err
+}

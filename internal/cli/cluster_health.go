@@ -1,0 +1,215 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/health"
+)
+
+func clusterHealthCommand(a *app) *cobra.Command {
+	var timeout time.Duration
+	c := &cobra.Command{
+		Use:   "health",
+		Short: "Check the health of a cluster, and compare its nodes with the inventory",
+		Long: `health judges a cluster by the rules that gate a rollout: each node's stage, Node, static
+pods, controllers and diagnostics, etcd's members, alarms and size, and the expiry of the
+certificates. If those pass, it runs Talos' own health check. It also compares each node's
+version, schematic, hostname, role and machine config with the inventory, and reports a
+member that has no file there.
+
+health prints what fails with its remedy, and a summary. It ends as soon as the cluster is
+known to be unhealthy; with --timeout, it waits for a recovery. -o wide lists every node,
+check and certificate.
+
+Exit status: 0 healthy and in sync; 1 unhealthy, unknown or drifted; 2 usage,
+configuration or inventory error.`,
+		Example: `  provision cluster health k8s-prod
+  provision cluster health k8s-prod -o wide
+  provision cluster health k8s-prod --timeout 10m -o json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r, err := a.openCluster(cmd.Context())
+			if err != nil {
+				return err
+			}
+			a.recallMachines(cmd.Context(), r)
+			return a.clusterHealth(cmd.Context(), r, timeout, cmd.Flags().Changed("timeout"))
+		},
+	}
+	const patience = time.Minute
+	c.Flags().DurationVar(&timeout, "timeout", patience, "how long to wait for the cluster to become healthy")
+	return c
+}
+
+// recallMachines tells a cluster what the state knows. Health works without a state, as on a laptop.
+func (a *app) recallMachines(ctx context.Context, r *health.Cluster) {
+	s, err := a.open()
+	if err != nil {
+		return // openCluster has read the same settings
+	}
+	const patience = 10 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err = s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d client) error {
+		known, err := d.Machines(ctx)
+		if err != nil {
+			return err
+		}
+		r.SetMachines(known)
+		return recallPending(ctx, d, r)
+	})
+	if err != nil {
+		s.log.Info("cannot read removed nodes and pending config keys from the state", "error", err)
+	}
+}
+
+func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time.Duration, waits bool) error {
+	var (
+		nodes []health.Node
+		check health.Check
+		err   error
+		doing atomic.Value // the check that is waited for
+	)
+	wide, asJSON, deadline := a.flags.output == "wide", a.printsData(), time.Now().Add(timeout)
+	doing.Store("querying the nodes")
+	progress := func(line string) {
+		if doing.Store(line); wide {
+			a.note("%s", line)
+		}
+	}
+	work := func(do func()) {
+		if asJSON || wide {
+			do()
+			return
+		}
+		a.meanwhile(func() string { return fmt.Sprint(doing.Load()) }, do)
+	}
+	work(func() {
+		const pause = 3 * time.Second
+		for nodes = r.Inspect(ctx); waits && r.Status() == health.Unhealthy && time.Until(deadline) > pause; nodes = r.Inspect(ctx) {
+			failed, _ := r.Check(ctx, timeout, progress) // it only repeats the first finding
+			if progress("waiting: " + failed.Error); clock.Sleep(ctx, pause) != nil {
+				return
+			}
+			timeout = max(time.Until(deadline), pause)
+		}
+	})
+	if !asJSON {
+		if err := printNodeHealth(a.out, nodes, wide); err != nil {
+			return err
+		}
+	}
+	work(func() { check, err = r.Check(ctx, timeout, progress) })
+	if err != nil {
+		return err
+	}
+	report := r.Report(check, nodes)
+	if err := a.printHealthReport(report, asJSON); err != nil {
+		return err
+	}
+	if !report.Healthy {
+		return &statusError{status: exitFailed}
+	}
+	return nil
+}
+
+func (a *app) printHealthReport(report health.Report, asJSON bool) error {
+	if asJSON {
+		return a.printJSON(report)
+	}
+	verdict := map[health.Status]string{health.Healthy: "healthy", health.Unhealthy: "unhealthy", health.Unknown: "of unknown health"}[report.Status]
+	switch {
+	case report.Drifted && report.Status == health.Healthy:
+		verdict += ", but out of sync"
+	case report.Drifted:
+		verdict += " and out of sync"
+	case report.Status == health.Healthy:
+		verdict += " and in sync"
+	}
+	for _, m := range report.Unmanaged {
+		say(a.out, "%s\n  -> %s\n", m.Text(), m.Remedy())
+	}
+	printFindings(a.out, report, a.flags.output == "wide")
+	var diffs []health.ConfigDiff
+	for _, n := range report.Nodes {
+		if n.Config != nil {
+			diffs = append(diffs, *n.Config)
+		}
+		if n.Config != nil && n.Config.Unknown != "" && len(n.Problems) == 0 {
+			say(a.errOut, "warning: the machine config of %s was not compared: %s\n", n.Node, n.Config.Unknown)
+		}
+	}
+	if printPending(a.out, diffs) {
+		verdict += "; some config keys have not taken effect yet"
+	}
+	return tell(a.out, "%s is %s (nodes with problems: %d of %d)\n", report.Cluster, verdict, len(ailing(report.Nodes)), len(report.Nodes))
+}
+
+// printFindings prints what the list of nodes lacks: the findings about the whole cluster, the warnings, each remedy once,
+// and how close the cluster is to its limits.
+func printFindings(w io.Writer, report health.Report, wide bool) {
+	var hints []string
+	for _, f := range report.Findings {
+		switch {
+		case f.Status == health.Healthy:
+			say(w, "warning: %s\n", strings.TrimPrefix(f.Node+": "+f.Text, ": "))
+		case f.Node == "":
+			say(w, "%s\n", f.Text)
+		}
+		const most = 6
+		if f.Hint != "" && !slices.Contains(hints, f.Hint) && len(hints) < most {
+			hints = append(hints, f.Hint)
+		}
+	}
+	for _, n := range report.Nodes {
+		if n.Config != nil && n.Config.Hint != "" && !slices.Contains(hints, n.Config.Hint) {
+			hints = append(hints, n.Config.Hint)
+		}
+	}
+	for _, hint := range hints {
+		say(w, "hint: %s\n", hint)
+	}
+	if len(report.Etcd) > 0 {
+		largest := slices.MaxFunc(report.Etcd, func(a, b health.Database) int { return cmp.Compare(a.Size, b.Size) })
+		say(w, "etcd: %s\n", largest)
+	}
+	for _, c := range report.Certificates {
+		if wide {
+			say(w, "certificate %s: valid until %s\n", c.Name, c.NotAfter.UTC().Format(time.DateOnly))
+		}
+	}
+}
+
+func ailing(nodes []health.Node) []health.Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n health.Node) bool { return len(n.Problems) == 0 })
+}
+
+func printNodeHealth(w io.Writer, nodes []health.Node, wide bool) error {
+	if !wide {
+		rows := make([][]string, 0, len(nodes))
+		for _, n := range ailing(nodes) {
+			rows = append(rows, []string{n.Node + ":", strings.Join(n.Problems, "; ")})
+		}
+		return bareTable(w, rows)
+	}
+	heading := []string{"NODE", "ROLE", "TALOS", "SCHEMATIC", "STAGE", "READY", "KUBERNETES", "PROBLEMS"}
+	return tableOf(w, heading, nodes, func(n health.Node) []string {
+		ready := "-"
+		if n.Stage != "" {
+			ready = strconv.FormatBool(n.Ready)
+		}
+		return []string{n.Node, orDash(n.Role), orDash(n.Version), orDash(health.ShortSchematic(n.Schematic)), orDash(n.Stage), ready, orDash(n.Kubernetes), strings.Join(n.Problems, "; ")}
+	})
+}

@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"github.com/talos-provision/provision/internal/setup/layout"
+	"github.com/talos-provision/provision/provisioner/discovery"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// writeInputs writes what the machine configs are generated from. newKubernetes means that a flag has
+// chosen the version of Kubernetes.
+func (s *session) writeInputs(c *clusterAnswers, cluster machineconfig.Cluster, newKubernetes bool) (result initResult, err error) {
+	if cluster, err = c.inputs.Complete(cluster); err != nil {
+		return result, err
+	}
+	files, err := s.generate(cluster)
+	if err != nil {
+		return result, err
+	}
+	c.inputs.Describe(cluster.Endpoint, files.KubernetesVersion, newKubernetes)
+	changes, err := s.checkedChanges(c.inputs.Changes())
+	if err != nil {
+		return result, err
+	}
+	written, err := c.inputs.Write(cluster, files)
+	if err != nil {
+		return result, err
+	}
+	result = newInitResult(s.config.Inventory, c.inputs.Configs, cluster, written)
+	result.KubernetesVersion, result.Inventory, result.plainKeys = files.KubernetesVersion, c.inputs.References(result.defaults), c.inputs.PlainBundle()
+	result.InventoryFiles, err = writeNodeFiles(s.config.Inventory, changes)
+	return result, err
+}
+
+// writeWholeConfigs updates a cluster that has a file for each role.
+func (s *session) writeWholeConfigs(c *clusterAnswers, cluster machineconfig.Cluster, configs *layout.Configs) (result initResult, err error) {
+	changes, err := s.checkedChanges(c.Changes(s.config.Inventory, configs.Dir))
+	if err != nil {
+		return result, err
+	}
+	if cluster, err = configs.Complete(cluster, c.Runs()); err != nil {
+		return result, err
+	}
+	files, err := s.generate(cluster)
+	if err != nil {
+		return result, err
+	}
+	written, err := configs.Update(cluster, files)
+	if err != nil {
+		return result, err
+	}
+	result = newInitResult(s.config.Inventory, configs, cluster, written)
+	result.InventoryFiles, err = writeNodeFiles(s.config.Inventory, changes)
+	return result, err
+}
+
+// checkedChanges returns the changes if they leave a valid inventory.
+func (s *session) checkedChanges(changes []discovery.Change, err error) ([]discovery.Change, error) {
+	if err != nil {
+		return nil, err
+	}
+	findings, err := discovery.Check(s.config.Inventory, changes)
+	if err != nil {
+		return nil, err
+	}
+	if s.printFindings(findings); findings.HasErrors() {
+		return nil, usageError("with these answers the inventory would have the errors above: nothing was written")
+	}
+	return changes, nil
+}

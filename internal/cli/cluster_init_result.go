@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"cmp"
+	"io"
+	"path/filepath"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/talos-provision/provision/internal/setup/layout"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// initResult has what `cluster init` has written.
+type initResult struct {
+	Cluster           string            `json:"cluster"`
+	Dir               string            `json:"dir"`
+	Files             []string          `json:"files"` // in Dir
+	TalosVersion      string            `json:"talosVersion"`
+	KubernetesVersion string            `json:"kubernetesVersion"`
+	Image             string            `json:"image"`
+	Endpoint          string            `json:"endpoint"`
+	Inventory         layout.References `json:"inventory"`
+	// InventoryFiles are the files that were changed, relative to the inventory.
+	InventoryFiles []string `json:"inventoryFiles,omitempty"`
+
+	from      machineconfig.Cluster
+	plainKeys bool   // the keys are in a file of Dir that git ignores
+	defaults  string // the path of the cluster's _defaults.yaml
+}
+
+func newInitResult(inventoryDir string, configs *layout.Configs, from machineconfig.Cluster, written []string) initResult {
+	defaults := filepath.Join(inventoryDir, from.Name, "_defaults.yaml")
+	return initResult{
+		Cluster: from.Name, Dir: configs.Dir, Files: append([]string{}, written...), TalosVersion: from.TalosVersion,
+		KubernetesVersion: configs.From.KubernetesVersion, Image: from.Image(), Endpoint: from.Endpoint,
+		Inventory: layout.ReferencesIn(defaults, configs.Dir), from: from, defaults: defaults, plainKeys: from.Secrets == "",
+	}
+}
+
+// printFiles lists the files, and says what they install.
+func (r initResult) printFiles(w io.Writer) {
+	for _, name := range r.Files {
+		say(w, "wrote %s\n", filepath.Join(r.Dir, name))
+	}
+	if len(r.InventoryFiles) > 0 {
+		say(w, "wrote %s\n", english.Plural(len(r.InventoryFiles), "inventory file", ""))
+	} else if len(r.Files) == 0 {
+		say(w, "All files are up to date.\n")
+	}
+	say(w, "\nTalos %s with Kubernetes %s, installed from %s\n", r.TalosVersion, r.KubernetesVersion, r.Image)
+	if r.plainKeys {
+		say(w, "\n%s controls the cluster: whoever has it owns every node, and without it you cannot add nodes.\nGit ignores it and the other files with keys, so keep an encrypted copy elsewhere.\n", machineconfig.SecretsFile)
+	}
+}
+
+// printInstructions says what the inventory needs, if the command has left it alone.
+func (r initResult) printInstructions(w io.Writer) {
+	d := r.Inventory
+	say(w, "\nAdd this to %s:\n\n", r.defaults)
+	say(w, "machineConfig: %s\nconfigPatches:\n- %s\ntalosconfig: %s\n", d.MachineConfig, d.ConfigPatches[0], d.Talosconfig)
+	say(w, "\nand the role of each node to its file, controlplane or worker:\n\nlabels: {%s: controlplane}\n\n", layout.RoleLabel)
+	if r.from.InstallDisk == "" {
+		say(w, "No install disk is set yet: set installDisk in the inventory.\n")
+	}
+	if len(r.from.Endpoints) == 0 {
+		say(w, "The talosconfig has no endpoints yet: no node of the inventory has an ip and the label role: controlplane.\n")
+	}
+	say(w, "Or run the command again without --endpoint, and it writes the inventory for you.\n")
+}
+
+// printLayout shows what each node becomes, and the command that installs them.
+func (r initResult) printLayout(w io.Writer, c *clusterAnswers, next flags) error {
+	say(w, "\n")
+	err := tableOf(w, []string{"NODE", "ROLE", "ADDRESS", "LINK", "INSTALL DISK"}, c.Nodes, func(n *layout.Node) []string {
+		disk := cmp.Or(n.NamedDisk(), r.from.InstallDisk)
+		switch reported, found := n.ChosenDisk(); {
+		case found && reported.Path == disk:
+			disk = reported.Summary()
+		case found:
+			disk += ", now " + reported.Summary()
+		case n.LostDisk():
+			disk += ", NOT FOUND"
+		}
+		return []string{n.Name, n.Role(), orDash(n.IP), n.Link(), orDash(disk)}
+	})
+	say(w, "\nThe Kubernetes API is at %s.\n", r.Endpoint)
+	next.cluster, next.sudo = r.Cluster, next.server == ""
+	if open := c.withoutDisk(); len(open) > 0 {
+		say(w, "No disk is known for %s. The next run takes them to maintenance mode; then run this command again.\n", foldNames(layout.Names(open)))
+	}
+	lost := c.Where((*layout.Node).LostDisk)
+	for _, n := range lost {
+		say(w, "%s: %s. To accept it, run this command with --install-disk auto; or set installDisk in %s.\n", n.Name, diskProposal(n), n.File)
+	}
+	next.exclude = foldNames(layout.Names(lost))
+	return cmp.Or(err, tell(w, "Next: %s\n", next.propose("install")))
+}

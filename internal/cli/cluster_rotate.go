@@ -1,0 +1,281 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/setup/bundlefile"
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+type rotateFlags struct {
+	upgradeFlags
+	secrets                                        []string
+	keepPods, revert, dropRetiredKeys, fromCluster bool
+	talosconfig                                    string
+}
+
+func clusterRotateCommand(a *app) *cobra.Command {
+	// No patch can fix a pass that a node has rolled back, so running the command again means to retry it.
+	f := rotateFlags{upgradeFlags: upgradeFlags{UpgradeRequest: web.UpgradeRequest{Config: true, Retry: true}}}
+	c := &cobra.Command{
+		Use:   "rotate",
+		Short: "Replace a cluster's CAs, tokens and keys, and store the new ones in its secrets bundle",
+		Long: `rotate replaces secrets in three config rollouts: all nodes accept the new ones, use
+them, and drop the old ones. Each stage is written to the secrets bundle first, encrypted
+as that is, and the next pass begins when every member has finished the one before.
+The trustd token reboots every node. Once the control planes use a new Kubernetes CA or
+service account key, older pods are restarted under their disruption budgets.
+
+The same command continues a rotation that was stopped, killed or rolled back. If a
+daemon reads the inventory from git, rotate ends after each stage: commit and push the
+bundle, and run it again. The etcd CA and the cluster secret cannot be rotated.
+
+Exit status: 0 done; 1 a node or a check failed; 2 usage, configuration or inventory error;
+3 refused for safety, or waiting for a commit or for pods; 130 interrupted.`,
+		Example: `  provision cluster rotate k8s-prod --dry-run
+  provision cluster rotate k8s-prod --secrets talos-ca,kubernetes-ca
+  provision cluster rotate k8s-prod --revert`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("secrets") && len(f.secrets) == 0 {
+				return usageError("--secrets is empty: name some of %s, or omit the flag", strings.Join(rotation.Rotatable(), ", "))
+			}
+			return a.rotate(cmd.Context(), f)
+		},
+	}
+	f.shareFlags(c, []string{
+		"max-unavailable", "evict-bare-pods", "keep-emptydir", "no-health", "single-node", "bmc-rescue", "powercycle", "no-snapshot", "outside-window",
+		"gate-timeout", "drain-timeout", "reboot-timeout", "verify-timeout",
+	})
+	p := c.Flags()
+	p.Lookup("drain-timeout").Usage = "timeout for draining a node, and for restarting a pod (default from provision.yaml)"
+	p.StringSliceVar(&f.secrets, "secrets", nil, "secrets to rotate, separated by commas: "+strings.Join(rotation.Rotatable(), ", ")+"; the last three need version contract v1.14 (default all that the cluster allows)")
+	p.BoolVar(&f.keepPods, "keep-pods", false, "restart no pods, but stop before the last pass and name those that may hold the old secrets")
+	p.BoolVar(&f.revert, "revert", false, "take the unfinished rotation back; not possible once its last pass has begun")
+	p.BoolVar(&f.dropRetiredKeys, "drop-retired-keys", false, "remove the encryption keys that earlier rotations have kept for older etcd snapshots")
+	p.BoolVar(&f.fromCluster, "from-cluster", false, "rotate nothing, but update the bundle with the secrets that the control planes have, such as after talosctl rotate-ca")
+	p.StringVar(&f.talosconfig, "talosconfig", "", "with --from-cluster, a talosconfig `file` that the nodes accept, if the Talos CA has changed")
+	a.addYes(c, "rotate without confirmation")
+	a.addIgnoreController(c)
+	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched or written")
+	c.MarkFlagsMutuallyExclusive("secrets", "revert", "drop-retired-keys", "from-cluster")
+	return c
+}
+
+func (a *app) rotate(ctx context.Context, f rotateFlags) error {
+	if err := rotation.CheckNames(f.secrets); err != nil {
+		return usageError("--secrets: %v", err)
+	}
+	if f.talosconfig != "" && !f.fromCluster {
+		return usageError("--talosconfig needs --from-cluster")
+	}
+	s, err := a.openForCluster(ctx)
+	if err == nil {
+		err = s.readNodes("")
+	}
+	if err != nil {
+		return err
+	}
+	f.Cluster = a.flags.cluster
+	if f.fromCluster {
+		return s.importSecrets(ctx, f.Cluster, f.talosconfig)
+	}
+	file, err := bundlefile.Open(s.config.Inventory, s.tree.Nodes, f.Cluster)
+	if err != nil {
+		return usageError("rotate the secrets of %s: %v", f.Cluster, err)
+	}
+	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Works), inUse: exitRefused}, func(ctx context.Context, d client) error {
+		if err := s.runJob(ctx, d, &rotationJob{s: s, d: d, flags: f, file: file}); err != nil || s.flags.dryRun {
+			return err
+		}
+		if err := s.renewTalosconfig(ctx, f.Cluster, file.Bundle); err != nil {
+			return err
+		}
+		// A pass that has failed or was stopped has suspended the cluster, and no command but resume lifts that.
+		suspensions, _ := d.suspensions(ctx, f.Cluster) // the rotation is done, and `status` shows them too
+		for _, one := range suspensions {
+			say(s.errOut, "warning: %s; %s\n", one.Text(), one.Remedy(rollout.ResumeCommand(f.Cluster)))
+		}
+		return nil
+	})
+}
+
+// rotationJob is the jobCommand of a whole rotation. Only the operator's checkout can store a stage, so the passes are the
+// daemon's jobs, and this command leads from one to the next.
+type rotationJob struct {
+	s     *session
+	d     client
+	flags rotateFlags
+	file  *bundlefile.File
+	// first is the stage that the plan begins with, which may not be stored yet.
+	first   *rotation.Bundle
+	planned rotationPlan
+	// paused is true if an earlier command has stored --keep-pods, so that this one may end the pause.
+	paused bool
+}
+
+func (j *rotationJob) subject() string { return "the nodes of " + j.flags.Cluster }
+
+func (j *rotationJob) again() string { return "`provision cluster rotate " + j.flags.Cluster + "`" }
+
+// start stores the first stage before any node gets it.
+func (j *rotationJob) start(ctx context.Context) (work, error) {
+	return work{lead: j.lead}, j.store(ctx, j.first)
+}
+
+func (j *rotationJob) store(ctx context.Context, b *rotation.Bundle) error {
+	if b == j.file.Bundle {
+		return nil
+	}
+	return j.file.Write(ctx, b)
+}
+
+// lead runs the passes that are left.
+func (j *rotationJob) lead(ctx context.Context) error {
+	for j.file.Bundle.Rotation != nil {
+		state := j.file.Bundle.Rotation
+		say(j.s.errOut, "\npass %q of the rotation of %s, as stored in %s\n", state.Pass, j.flags.Cluster, rootForReports(j.file.Path))
+		pass, err := j.finishPass(ctx)
+		if err != nil {
+			return err
+		}
+		if stale := pass.planned.Rotation.StalePods; state.Pass == rotation.Use && state.KeepPods && !j.mayKeep(stale) {
+			return &statusError{exitRefused, fmt.Sprintf("these pods may still hold the old secrets: %s; restart them, and drop the old secrets with %s", strings.Join(stale, ", "), j.again())}
+		}
+		if err := j.store(ctx, j.file.Bundle.Next(time.Now())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// maxRollouts limits the rollouts of one pass. It takes more than one if an earlier one must be ended, or the daemon has begun its own.
+const maxRollouts = 5
+
+// finishPass returns the plan that shows the stored pass as done on every member.
+func (j *rotationJob) finishPass(ctx context.Context) (*passJob, error) {
+	for range maxRollouts {
+		pass := &passJob{rolloutJob{s: j.s, d: j.d, request: j.flags.UpgradeRequest}, j}
+		err := j.s.runJob(ctx, j.d, pass)
+		j.flags.OutsideWindow = pass.request.OutsideWindow
+		switch {
+		case errors.Is(err, errPassDone):
+			return pass, nil
+		case err == nil, strings.Contains(pass.ended.Error, upgrade.ErrWithdrawn.Error()):
+		case pass.ended.Outcome != "" || !j.followDaemon(ctx):
+			return nil, err
+		}
+	}
+	return nil, &statusError{exitFailed, "the nodes keep differing from the pass: see `provision config diff --cluster " + j.flags.Cluster + "`, and continue with " + j.again()}
+}
+
+// followDaemon waits for a config rollout that the daemon runs by itself, and reports whether there was one.
+func (j *rotationJob) followDaemon(ctx context.Context) bool {
+	if j.d.own() {
+		return false
+	}
+	jobs, _ := j.d.remote.Jobs(ctx, j.flags.Cluster) // the caller has an error to report
+	i := slices.IndexFunc(jobs, func(job web.Job) bool { return job.Active && job.Kind == string(upgrade.SoftwareConfig) })
+	if i < 0 {
+		return false
+	}
+	return j.s.follow(ctx, j.d, work{
+		name: "the config change " + jobs[i].ID, events: web.StreamOptions{After: jobs[i].After, Cluster: j.flags.Cluster},
+		wait: func(ctx context.Context) error {
+			_, err := j.d.WaitUpgrade(ctx, j.flags.Cluster, jobs[i].ID)
+			return err
+		},
+	}) == nil
+}
+
+func (j *rotationJob) report() error {
+	done := "rotated"
+	if j.first.Rotation == nil || j.first.Rotation.Reverted {
+		done = "took back the rotation of"
+	} else if j.first.Rotation.Has(rotation.RetiredKeys) {
+		done = "removed"
+	}
+	say(j.s.errOut, "\n%s %s of %s: commit %s, or update your copy of it\n", done, strings.Join(j.planned.names(), ", "), j.flags.Cluster, rootForReports(j.file.Path))
+	return nil
+}
+
+// planStage plans the config rollout, once the daemon has the stage of the local bundle. It continues an unfinished one.
+func (j *rotationJob) planStage(ctx context.Context, r *web.UpgradeRequest) (plan upgrade.Plan, err error) {
+	stage, deadline := j.file.Bundle.Rotation.Stage(), time.Time{}
+	for {
+		if plan, _, err = j.d.upgradePlan(ctx, *r); err != nil {
+			return plan, err
+		}
+		if plan.Rotation == nil && stage == "" || plan.Rotation != nil && plan.Rotation.Stage == stage {
+			r.Continue = plan.Continues != "" && stage != ""
+			return plan, nil
+		}
+		if j.d.own() { // the plan says why it has no bundle
+			return plan, &statusError{exitRefused, "the secrets bundle cannot be used: run `provision inventory validate`"}
+		}
+		if !deadline.IsZero() && time.Now().After(deadline) {
+			return plan, &statusError{exitRefused, fmt.Sprintf("the daemon has another stage of the rotation than %s: commit and push that file, or pull if it is outdated; then run %s",
+				rootForReports(j.file.Path), j.again())}
+		}
+		if deadline.IsZero() {
+			deadline = time.Now().Add(reloadTime)
+			_ = j.d.remote.Reload(ctx) // it also looks by itself, and the next plan tells
+		}
+		if err := clock.Sleep(ctx, reloadTime/4); err != nil {
+			return plan, err
+		}
+	}
+}
+
+// reloadTime is how long a daemon may take to read an inventory that it can fetch already.
+const reloadTime = 2 * time.Second
+
+var errPassDone = errors.New("the pass is done")
+
+// passJob is the rollout of one pass. The operator has confirmed it with the rotation.
+type passJob struct {
+	rolloutJob
+	rotation *rotationJob
+}
+
+func (j *passJob) plan(ctx context.Context) (err error) {
+	if j.planned, err = j.rotation.planStage(ctx, &j.request); err != nil {
+		return err
+	}
+	if j.planned.Rotation.Done && j.planned.Continues == "" && len(j.planned.Blocked()) == 0 {
+		return errPassDone
+	}
+	return j.rolloutJob.plan(ctx)
+}
+
+func (j *passJob) review() error {
+	if err := j.rolloutJob.review(); err != nil {
+		return err
+	}
+	if pass := j.planned.Rotation; pass == nil || pass.OtherChanges {
+		return &statusError{exitRefused, fmt.Sprintf("the configs have changes besides the rotation: apply both with `provision config apply --cluster %s`, and continue with %s", j.request.Cluster, j.rotation.again())}
+	}
+	return nil
+}
+
+func (j *passJob) confirm(context.Context) error { return nil }
+
+func (j *passJob) report() error {
+	message := j.ended.Error + "; when that is fixed, continue with " + j.rotation.again()
+	if j.ended.Outcome == web.UpgradeFailed && !j.s.asJSON {
+		j.s.tellResult(j.ended, "changed")
+	}
+	return outcomeStatus(j.ended.Outcome, message, "continue the rotation with "+j.rotation.again())
+}

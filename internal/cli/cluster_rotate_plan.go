@@ -1,0 +1,298 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// rotationPlan is what `cluster rotate` will do. Its JSON is stable, and has no secret.
+type rotationPlan struct {
+	Cluster string `json:"cluster"`
+	// Bundle is the file that stores each stage.
+	Bundle string `json:"bundle"`
+	// Passes are those that are left. Reverts is true if they lead back to the old secrets.
+	Passes  []rotation.Pass `json:"passes"`
+	Reverts bool            `json:"reverts,omitempty"`
+	Secrets []plannedSecret `json:"secrets"`
+	Leaks   []plannedLeak   `json:"leaks"`
+	Nodes   []string        `json:"nodes"`
+	// RestartsPods is true if older pods are restarted. StalePods are those that may hold the old secrets now.
+	RestartsPods bool     `json:"restartsPods,omitempty"`
+	StalePods    []string `json:"stalePods,omitempty"`
+	Refusals     []string `json:"refusals"`
+}
+
+type plannedSecret struct {
+	Name    string `json:"name"`
+	Rotates bool   `json:"rotates"`
+	// Restarts is what its passes restart, and Reason why it stays.
+	Restarts string `json:"restarts,omitempty"`
+	Reason   string `json:"reason,omitempty"`
+}
+
+// plannedLeak says what a leaked file is still good for after the rotation.
+type plannedLeak struct {
+	File       string   `json:"file"`
+	Contains   []string `json:"contains"`
+	StaysValid []string `json:"staysValid"`
+	Note       string   `json:"note,omitempty"`
+}
+
+func (p rotationPlan) names() (names []string) {
+	for _, s := range p.Secrets {
+		if s.Rotates {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// mayKeep reports whether the operator has continued a paused rotation with all of some pods in its plan.
+func (j *rotationJob) mayKeep(pods []string) bool {
+	return !slices.ContainsFunc(pods, func(pod string) bool { return !j.paused || !slices.Contains(j.planned.StalePods, pod) })
+}
+
+func (j *rotationJob) plan(ctx context.Context) error {
+	request := j.flags.UpgradeRequest
+	rollout, err := j.planStage(ctx, &request)
+	if err != nil {
+		return err
+	}
+	j.planned = rotationPlan{Cluster: j.flags.Cluster, Bundle: j.file.Path, Refusals: []string{}}
+	for _, n := range rollout.Nodes {
+		j.planned.Nodes = append(j.planned.Nodes, n.Node)
+	}
+	if rollout.Rotation != nil {
+		j.planned.StalePods, j.paused = rollout.Rotation.StalePods, j.file.Bundle.Rotation.KeepPods
+	}
+	reasons, err := j.findLimits(rollout)
+	if err == nil {
+		j.first, err = j.firstStage(reasons)
+	}
+	if err != nil {
+		return err
+	}
+	if j.flags.keepPods {
+		j.first = j.first.KeepingPods()
+	}
+	j.describe(cmp.Or(j.first.Rotation, j.file.Bundle.Rotation), reasons)
+	if j.file.Bundle.Rotation == nil {
+		return j.checkBeginning(ctx, rollout)
+	}
+	return nil
+}
+
+// findLimits says, for each secret that this cluster cannot rotate, why not.
+func (j *rotationJob) findLimits(rollout upgrade.Plan) (map[string]string, error) {
+	reasons, source := map[string]string{}, machineconfig.Source{Inventory: j.s.config.Inventory}
+	if slices.ContainsFunc(rollout.Nodes, func(n upgrade.PlanNode) bool { return n.Container }) {
+		reasons[rotation.TrustdToken] = "it needs a reboot, which a container cannot do"
+	}
+	if j.file.Bundle.Value(rotation.EncryptionKey).Key == "" {
+		reasons[rotation.EncryptionKey] = "the bundle has no secretbox key"
+	}
+	for _, n := range slices.DeleteFunc(slices.Clone(j.s.selected), func(n inventory.Node) bool { return !n.GeneratesConfig() }) {
+		config, _, err := source.Read(n)
+		if err != nil {
+			return nil, usageError("%v", err)
+		}
+		overridden, err := config.OverriddenSecrets()
+		if err != nil {
+			return nil, usageError("read the config of %s: %v", n.ID(), err)
+		}
+		for _, name := range overridden {
+			reasons[name] = cmp.Or(reasons[name], "a patch of "+n.Name+" replaces the bundle's: move its value into the bundle")
+		}
+		for _, s := range rotation.Secrets {
+			if s.Document != "" && config.ControlPlane() && !slices.Contains(config.Kinds(), s.Document) {
+				reasons[s.Name] = "it needs the document " + s.Document + " of Talos 1.14: see `provision config migrate --help`"
+			}
+		}
+	}
+	return reasons, nil
+}
+
+// firstStage returns the bundle that the flags ask for.
+func (j *rotationJob) firstStage(reasons map[string]string) (first *rotation.Bundle, err error) {
+	b, f, names := j.file.Bundle, j.flags, j.flags.secrets
+	if f.dropRetiredKeys {
+		names = []string{rotation.RetiredKeys}
+	}
+	switch state := b.Rotation; {
+	case f.revert:
+		if first, err = b.Revert(); err != nil {
+			return nil, &statusError{exitRefused, fmt.Sprintf("the rotation of %s cannot be taken back: %v", f.Cluster, err)}
+		}
+		return first, nil
+	case state != nil && len(names) > 0 && !sameSet(names, state.Secrets):
+		return nil, &statusError{exitRefused, fmt.Sprintf("the unfinished rotation of %s is of %s: finish it with %s", f.Cluster, strings.Join(state.Secrets, ", "), j.again())}
+	case state != nil:
+		return b, nil
+	case f.dropRetiredKeys && len(b.Accepted(rotation.EncryptionKey, true)) == 0:
+		return nil, usageError("%s has no retired encryption key", rootForReports(j.file.Path))
+	case len(names) == 0:
+		names = slices.DeleteFunc(rotation.Rotatable(), func(name string) bool { return reasons[name] != "" })
+	}
+	for _, name := range names {
+		if reasons[name] != "" {
+			return nil, &statusError{exitRefused, fmt.Sprintf("%s of %s cannot be rotated: %s", name, f.Cluster, reasons[name])}
+		}
+	}
+	if first, err = b.Begin(names, time.Now()); err != nil {
+		return nil, usageError("rotate the secrets of %s: %v", f.Cluster, err)
+	}
+	return first, nil
+}
+
+func sameSet(a, b []string) bool {
+	return slices.Equal(slices.Compact(slices.Sorted(slices.Values(a))), slices.Compact(slices.Sorted(slices.Values(b))))
+}
+
+func (j *rotationJob) describe(state *rotation.State, reasons map[string]string) {
+	p := &j.planned
+	p.Passes, p.Reverts = rotation.Passes[slices.Index(rotation.Passes, state.Pass):], state.Reverted || j.flags.revert
+	if state.Has(rotation.RetiredKeys) {
+		p.Secrets = []plannedSecret{{Name: rotation.RetiredKeys, Rotates: true, Restarts: "control plane pods"}}
+		return
+	}
+	for _, s := range rotation.Secrets {
+		row := plannedSecret{Name: s.Name, Reason: cmp.Or(s.Refusal, reasons[s.Name], "not selected")}
+		if state.Has(s.Name) {
+			row = plannedSecret{Name: s.Name, Rotates: true, Restarts: s.Restarts}
+			p.RestartsPods = p.RestartsPods || s.InPods && !state.KeepPods && (state.Switches() || state.Pass == rotation.Accept)
+		}
+		p.Secrets = append(p.Secrets, row)
+	}
+	for _, leak := range rotation.Leaks {
+		stays := slices.DeleteFunc(slices.Clone(leak.Secrets), func(name string) bool { return state.Has(name) && !state.Reverted })
+		p.Leaks = append(p.Leaks, plannedLeak{File: leak.File, Contains: leak.Secrets, StaysValid: stays, Note: leak.Note})
+	}
+}
+
+// checkBeginning finds what would stop the first pass, before any secret is stored (I12).
+func (j *rotationJob) checkBeginning(ctx context.Context, rollout upgrade.Plan) error {
+	refuse := func(format string, args ...any) {
+		j.planned.Refusals = append(j.planned.Refusals, fmt.Sprintf(format, args...))
+	}
+	for _, f := range rollout.All() {
+		if f.Blocks != upgrade.ScopeNote || f.Code == upgrade.CodeNodeForeign {
+			refuse("%s", rotation.OmitExclude(f.String()))
+		}
+	}
+	controlPlanes := 0
+	for _, n := range rollout.Nodes {
+		if n.Role == upgrade.ControlPlane {
+			controlPlanes++
+		}
+		if n.Action == upgrade.ActionExclude {
+			refuse("the inventory excludes %s from rollouts, and every member must get each pass: remove it from upgrade.exclude", n.Node)
+		}
+	}
+	if differing := rollout.Differing(); len(differing) > 0 || rollout.Continues != "" {
+		refuse("the configs of the inventory are not all applied: first run `provision config apply --cluster %s`", j.flags.Cluster)
+	}
+	if reboots := j.first.Rotation.Has(rotation.TrustdToken); reboots && controlPlanes == 1 && !j.flags.SingleNode && !j.s.tree.Policy(j.flags.Cluster).SingleNode {
+		refuse("the trustd token reboots the only control plane: accept that with --single-node, or leave the token out with --secrets")
+	} else if reboots && controlPlanes == 2 {
+		refuse("the trustd token reboots each of two control planes, which loses the quorum: add a third, or leave the token out with --secrets")
+	}
+	if !j.flags.dropRetiredKeys {
+		return nil
+	}
+	older, err := j.olderSnapshots(ctx)
+	if len(older) > 0 {
+		refuse("these etcd snapshots may need a retired key: %s; wait until the retention has removed them, or delete them", strings.Join(older, ", "))
+	}
+	return err
+}
+
+// olderSnapshots returns the stored snapshots from before the latest rotation of the encryption key ended.
+func (j *rotationJob) olderSnapshots(ctx context.Context) (older []string, err error) {
+	var retired time.Time
+	for _, r := range j.file.Bundle.Retired {
+		if r.EncryptionKey != "" {
+			retired = r.Time
+		}
+	}
+	all, err := j.d.Client.(web.BackupKeeper).Snapshots(ctx, j.flags.Cluster) //nolint:forcetypeassert // both kinds of client assert it
+	if errors.Is(err, web.ErrInvalid) {                                       // no storage is configured
+		return nil, nil
+	}
+	for _, s := range all {
+		if !s.Taken.After(retired) {
+			older = append(older, s.Location)
+		}
+	}
+	return older, err
+}
+
+func (j *rotationJob) review() error {
+	var err error
+	if j.s.asJSON && j.s.flags.dryRun {
+		err = j.s.printJSON(j.planned)
+	} else if !j.s.asJSON {
+		err = j.tellPlan()
+	}
+	if refusals := j.planned.Refusals; err == nil && len(refusals) > 0 {
+		return &statusError{exitRefused, "refused, and nothing was touched:\n" + strings.Join(refusals, "\n")}
+	}
+	return err
+}
+
+func (j *rotationJob) tellPlan() error {
+	p, out := j.planned, j.s.out
+	verb := map[bool]string{false: "rotate", true: "revert"}[p.Reverts]
+	if err := tableOf(out, []string{"SECRET", "ACTION", "RESTARTS", "REASON"}, p.Secrets, func(s plannedSecret) []string {
+		return []string{s.Name, map[bool]string{true: verb, false: "keep"}[s.Rotates], orDash(s.Restarts), orDash(s.Reason)}
+	}); err != nil {
+		return err
+	}
+	if len(p.Leaks) > 0 {
+		say(out, "\n")
+	}
+	for _, leak := range p.Leaks {
+		contains := strings.Join(leak.Contains, ", ")
+		if len(leak.Contains) == len(rotation.Secrets) {
+			contains = "all secrets"
+		}
+		say(out, "A leaked %s depends on %s%s. Still valid afterwards: %s.\n", leak.File, contains,
+			strings.TrimSuffix("; "+leak.Note, "; "), cmp.Or(strings.Join(leak.StaysValid, ", "), "nothing"))
+	}
+	if p.RestartsPods {
+		say(out, "\nWhen the control planes have switched, pods that mount a service account token are restarted, under their disruption budgets.\n")
+	}
+	if slices.Contains(p.names(), rotation.TrustdToken) && (p.Passes[0] == rotation.Accept || p.Reverts) {
+		say(out, "\nThe control planes get the trustd token first. From then until its own turn, a worker must not reboot or wait for 12 hours: it would lose its Talos API.\n")
+	}
+	if len(p.StalePods) > 0 {
+		say(out, "\nThese pods started before the switch, and may still hold the old secrets: %s\n", strings.Join(p.StalePods, ", "))
+	}
+	passes := make([]string, 0, len(p.Passes))
+	for _, pass := range p.Passes {
+		passes = append(passes, string(pass))
+	}
+	_, err := fmt.Fprintf(out, "\n%s: passes on %s: %s; each is first stored in %s\n", p.Cluster, foldNames(p.Nodes), strings.Join(passes, ", "), rootForReports(p.Bundle))
+	return err
+}
+
+func (j *rotationJob) confirm(ctx context.Context) error {
+	if j.s.flags.yes {
+		return nil
+	}
+	if !j.s.terminal {
+		return &statusError{exitRefused, "the secrets of " + j.flags.Cluster + " would be rotated, but there is no terminal to confirm: pass --yes"}
+	}
+	say(j.s.errOut, "\nCredentials of the dropped secrets stop working with the last pass. Continue? Type yes: ")
+	return j.s.askYes(ctx)
+}

@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// conditions returns those of a cluster, or of all. Their commands reach the daemon in the way that this one has.
+func (s *session) conditions(ctx context.Context, d client, cluster string) ([]web.Condition, error) {
+	all, err := d.Client.(web.ConditionReader).Conditions(ctx, cluster) //nolint:forcetypeassert // package daemon asserts it for both kinds of client
+	for i := range all {
+		all[i] = all[i].Via(s.flags.location()...)
+	}
+	// Without a daemon, nothing is probed. A line that only says so would be on every screen.
+	return slices.DeleteFunc(all, func(c web.Condition) bool { return d.own() && c.Status == web.ConditionUnknown }), err
+}
+
+// condition returns that of one cluster, or nil.
+func (s *session) condition(ctx context.Context, d client, cluster string) (*web.Condition, error) {
+	all, err := s.conditions(ctx, d, cluster)
+	if len(all) == 0 {
+		return nil, err
+	}
+	return &all[0], err
+}
+
+const hintPrefix = "  -> "
+
+// conditionList words a condition for terminals and comments.
+func conditionList(c web.Condition) risk {
+	list := risk{heading: c.Headline()}
+	if !c.Since.IsZero() {
+		list.heading += ", since " + c.Since.Local().Format(time.DateTime)
+	}
+	list.lines = slices.DeleteFunc([]string{c.Running, c.Message}, func(text string) bool { return text == "" })
+	for _, b := range c.Blockers {
+		text := b.Message
+		if len(b.Nodes) > 1 && (b.Code == web.BlockerUnhealthy || b.Code == web.BlockerRolloutFailed) { // it describes the first one
+			text += " (likewise " + foldNames(b.Nodes[1:]) + ")"
+		}
+		if list.lines = append(list.lines, text); b.Hint != "" {
+			list.lines = append(list.lines, hintPrefix+b.Hint)
+		}
+	}
+	if c.Next != "" {
+		list.lines = append(list.lines, "next: "+c.Next)
+	}
+	return list
+}
+
+// printConditions ends with an empty line, unless there are none.
+func printConditions(w io.Writer, all ...web.Condition) {
+	for i, c := range all {
+		list := conditionList(c)
+		if len(list.lines) == 0 {
+			say(w, "%s\n", list.heading)
+		} else {
+			sayList(w, list.heading, list.lines)
+		}
+		if len(list.lines) > 0 || i == len(all)-1 {
+			say(w, "\n")
+		}
+	}
+}
+
+// tellCondition ends a command that has changed the condition of its cluster. The command has succeeded even if that cannot be read.
+func (s *session) tellCondition(ctx context.Context, d client) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the daemon of another command ends with its work
+	defer cancel()
+	if c, _ := s.condition(ctx, d, s.flags.cluster); c != nil && c.Status != web.ConditionUnknown {
+		printConditions(s.errOut, *c)
+	}
+}
+
+// withoutHintsOf removes the hints of the nodes whose failure a condition explains.
+func withoutHintsOf(all []web.Condition, nodes []heldNode) []heldNode {
+	nodes = slices.Clone(nodes)
+	for _, c := range all {
+		for _, b := range c.Blockers {
+			for i, n := range nodes {
+				if b.Code == web.BlockerRolloutFailed && n.Cluster == c.Cluster && slices.Contains(b.Nodes, n.Name) {
+					nodes[i].Hint = ""
+				}
+			}
+		}
+	}
+	return nodes
+}
+
+// writeCondition adds a condition to a comment. It leaves out one that only repeats the rollouts of the plan.
+func writeCondition(text *strings.Builder, c *web.Condition) {
+	if c == nil || c.Status == web.ConditionOutOfSync {
+		return
+	}
+	list := conditionList(*c)
+	say(text, "\n**%s**\n", escapeMarkdown(list.heading))
+	items := make([]string, 0, len(list.lines))
+	for _, line := range list.lines {
+		if hint, is := strings.CutPrefix(line, hintPrefix); is {
+			items = append(items, "  → "+escapeMarkdown(hint)+"\n")
+		} else {
+			items = append(items, "- "+escapeMarkdown(line)+"\n")
+		}
+	}
+	writeBounded(text, "\n", items, maxMarkdown/4)
+}

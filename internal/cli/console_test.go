@@ -1,0 +1,16 @@
+package cli
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+func TestWordsOfACommandSurviveTheShell(t *testing.T) {
+	t.Parallel()
+	words := []string{"plain-1.2_3", "", "it's", `{"a":[true]}`, "$(id) `id` \\ !", "DOMAIN\\user", "two words"}
+	out, err := exec.CommandContext(t.Context(), "sh", "-c", `printf '%s\n' `+quotedWords(words)).Output()
+	if want := strings.Join(words, "\n") + "\n"; err != nil || string(out) != want {
+		t.Errorf("%v: the shell got %q, want %q", err, out, want)
+	}
+}

@@ -1,0 +1,33 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// describeWithParts prints a node, and what its BMC shows of the machine.
+func (s *session) describeWithParts(ctx context.Context, d client, detail web.NodeDetail) error {
+	if !s.asJSON { // the BMC takes long, and may fail
+		if err := printDetail(s.out, detail); err != nil {
+			return err
+		}
+	}
+	parts, err := web.ReadParts(ctx, d.Client, detail.Cluster, detail.Node)
+	if err != nil {
+		return err
+	}
+	if s.asJSON {
+		return s.printJSON(struct {
+			web.NodeDetail
+			Hardware bmc.Parts `json:"hardware"`
+		}{detail, parts})
+	}
+	for _, t := range web.PartsTables(parts) {
+		if err := printHardware(s.out, t, "the BMC"); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// healthzCommand is for the health checks of containers that have no other HTTP client.
+func healthzCommand(a *app) *cobra.Command {
+	var (
+		ready   bool
+		timeout time.Duration
+	)
+	c := &cobra.Command{
+		Use:   "healthz",
+		Short: "Check the daemon's health, for example in a container health check",
+		Long: `healthz queries /healthz of the daemon on this host (through its socket) or at --server:
+whether the process is working or should be restarted. With --ready, it queries
+/readyz: whether the daemon is working and is the leader of its site.
+
+Exit status: 0 healthy; 1 unhealthy or unreachable; 2 usage or configuration error.`,
+		Example: `  provision healthz
+  provision healthz --ready --config /etc/provision/provision.yaml`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+			defer cancel()
+			return a.healthz(ctx, ready)
+		},
+	}
+	c.Flags().BoolVar(&ready, "ready", false, "check that the daemon is working and is the leader of its site")
+	c.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for the response")
+	return c
+}
+
+func (a *app) healthz(ctx context.Context, ready bool) error {
+	asJSON, c, err := a.reading()
+	if err != nil {
+		return err
+	}
+	client, err := c.Remote()
+	if err != nil {
+		return err
+	}
+	if client == nil {
+		if client, err = web.NewClient(web.Endpoint{Socket: c.Socket()}); err != nil {
+			return usageError("%v", err)
+		}
+	}
+	defer client.Close()
+	ask := client.Alive
+	if ready {
+		ask = client.Ready
+	}
+	health, err := ask(ctx)
+	switch {
+	case errors.Is(err, context.Canceled):
+		return err
+	case err != nil:
+		return &statusError{exitFailed, err.Error()}
+	}
+	if err := a.printHealth(health, asJSON); err != nil {
+		return err
+	}
+	if !health.OK {
+		return &statusError{status: exitFailed} // the table says what is wrong
+	}
+	return nil
+}
+
+func (a *app) printHealth(health web.Health, asJSON bool) error {
+	if asJSON {
+		return a.printJSON(health)
+	}
+	return tableOf(a.out, []string{"CHECK", "STATE", "WHAT"}, health.Checks, func(check web.Check) []string {
+		verdict := "ok"
+		if !check.OK {
+			verdict = "not ok"
+		}
+		return []string{check.Name, verdict, check.What}
+	})
+}

@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// topic is a group of commands in the help, and a page of the reference.
+type topic struct {
+	page, title string
+	names       []string
+}
+
+var topics = []topic{
+	{"start", "Get started", []string{"demo", "init", "doctor", "plan", "install"}},
+	{"inventory", "Inventory and boot files", []string{"inventory", "assets"}},
+	{"clusters", "Clusters", []string{"cluster", "config", "upgrade", "reboot", "remove", "wipe", "stop", "suspend", "resume"}},
+	{"status", "Status", []string{"status", "describe", "watch", "events", "history", "dashboard"}},
+	{"machines", "Machines", []string{"bmc", "console", "hold", "release"}},
+	{"service", "The service", []string{"serve", "reload", "healthz", "state"}},
+	{"program", "Other", []string{"version", "completion", "help"}},
+}
+
+// commands returns those commands of the topic that root has.
+func (t topic) commands(root *cobra.Command) []*cobra.Command {
+	var commands []*cobra.Command
+	for _, name := range t.names {
+		if i := slices.IndexFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == name }); i >= 0 {
+			commands = append(commands, root.Commands()[i])
+		}
+	}
+	return commands
+}
+
+// The headings of flags in the help.
+const (
+	ownHeading       = "Flags"
+	timeoutHeading   = "Timeout Flags"
+	selectionHeading = "Selection Flags"
+	globalHeading    = "Global Flags"
+)
+
+// flagsBelow returns the flags that the help of a command shows below a heading.
+func flagsBelow(c *cobra.Command, heading string) *pflag.FlagSet {
+	headingOf := func(f *pflag.Flag) string {
+		_, isTimeout := f.Value.(timeFlag)
+		switch {
+		case isTimeout:
+			return timeoutHeading
+		case slices.Contains(selectionFlags, f.Name):
+			return selectionHeading
+		case f.Name == "help" || c.Root().PersistentFlags().Lookup(f.Name) != nil:
+			return globalHeading
+		}
+		return ownHeading
+	}
+	below := pflag.NewFlagSet(heading, pflag.ContinueOnError)
+	for _, flags := range []*pflag.FlagSet{c.LocalFlags(), c.InheritedFlags()} {
+		flags.VisitAll(func(f *pflag.Flag) {
+			if !f.Hidden && headingOf(f) == heading {
+				below.AddFlag(f)
+			}
+		})
+	}
+	return below
+}
+
+// printUsage prints the part of a command's help that follows its long text.
+func printUsage(c *cobra.Command) error {
+	var text strings.Builder
+	section := func(heading, body string) {
+		if body != "" {
+			fmt.Fprintf(&text, "\n%s:\n%s\n", heading, strings.TrimRight(body, "\n"))
+		}
+	}
+	line := c.UseLine()
+	if isGroup(c) {
+		line = c.CommandPath() + " COMMAND"
+	}
+	section("Usage", "  "+line)
+	section("Examples", c.Example)
+	if c.HasParent() {
+		section("Available Commands", listCommands(c.Commands()))
+	} else {
+		for _, t := range topics {
+			section(t.title, listCommands(t.commands(c)))
+		}
+	}
+	for _, heading := range []string{ownHeading, timeoutHeading, selectionHeading, globalHeading} {
+		section(heading, flagsBelow(c, heading).FlagUsages())
+	}
+	if isGroup(c) {
+		fmt.Fprintf(&text, "\n`%s --help` shows the flags of a command.\n", line)
+	}
+	_, err := fmt.Fprint(c.OutOrStderr(), text.String()[1:])
+	return err
+}
+
+func listCommands(commands []*cobra.Command) string {
+	var list strings.Builder
+	for _, c := range commands {
+		if !c.Hidden {
+			fmt.Fprintf(&list, "  %-11s %s\n", c.Name(), c.Short)
+		}
+	}
+	return list.String()
+}

@@ -1,0 +1,120 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
+)
+
+// addIgnoreController adds the flag for emergencies to a command that changes a cluster.
+func (a *app) addIgnoreController(c *cobra.Command) {
+	c.Flags().BoolVar(&a.flags.ignoreController, "ignore-controller", false, "in an emergency, proceed even if a daemon with another state manages the cluster; its holds are NOT respected")
+}
+
+// explainManaged adds the remedy and the exit status to a *daemon.ManagedError. It returns other errors unchanged.
+func (s *session) explainManaged(err error) error {
+	managed, is := errors.AsType[*daemon.ManagedError](err)
+	if !is {
+		return err
+	}
+	return &statusError{exitRefused, fmt.Sprintf("refused, and nothing was touched: %v\n%s\nIf that daemon is gone, wait until %s. In an emergency, add --ignore-controller.",
+		managed, s.remedyForManaged(managed.Lease.Contact), managed.Lease.Expires.Local().Format(time.DateTime))}
+}
+
+// remedyForManaged says how this command reaches a daemon.
+func (s *session) remedyForManaged(c kubernetes.Contact) string {
+	if c.Server == "" {
+		words := slices.Concat(s.commandWithout("config", "token-file"), flagWords("config", c.Config), flagWords("state", c.StateDir))
+		return fmt.Sprintf("Its admin.listen does not allow --server from other hosts. Run this on %s, as a user with access to its state: `%s`", c.Host, quotedWords(words))
+	}
+	credentials := ""
+	if client := s.config.Client; client.TokenFile == "" && client.CertFile == "" {
+		credentials = ", with PROVISION_TOKEN_FILE set to a file with its admin token"
+	}
+	return fmt.Sprintf("Run this through the daemon%s: `%s`", credentials, quotedWords(append(s.commandWithout(), "--server", c.Server)))
+}
+
+// commandWithout returns this command line for a daemon, without some flags. It omits --yes, because the daemon's plan may
+// differ (I15), and names the cluster, because the daemon may have several.
+func (a *app) commandWithout(omitted ...string) []string {
+	omitted = append(omitted, "state", "inventory", "kubeconfig", "yes", "cluster", "node")
+	words := slices.Concat(strings.Fields("provision "+cmp.Or(pathBelow(a.command), "install")), flagWords("cluster", a.flags.cluster), flagWords("node", a.flags.nodes))
+	a.command.Flags().Visit(func(f *pflag.Flag) {
+		switch value := flagText(f); {
+		case slices.Contains(omitted, f.Name):
+		case f.NoOptDefVal == "":
+			words = append(words, flagWords(f.Name, value)...)
+		case f.NoOptDefVal == value:
+			words = append(words, "--"+f.Name)
+		default:
+			words = append(words, "--"+f.Name+"="+value)
+		}
+	})
+	return words
+}
+
+// flagWords returns nothing for an empty value.
+func flagWords(name, value string) []string {
+	if value == "" {
+		return nil
+	}
+	return []string{"--" + name, value}
+}
+
+// flagText returns the value of a flag as it is typed. String puts a list in brackets.
+func flagText(f *pflag.Flag) string {
+	switch v := f.Value.(type) {
+	case *limitingValue:
+		return strings.Join(v.given, ",")
+	case pflag.SliceValue:
+		return strings.Join(v.GetSlice(), ",")
+	}
+	return f.Value.String()
+}
+
+// contact says how commands reach this daemon. admin is nil if it has only its socket.
+func (s *session) contact(admin net.Addr) kubernetes.Contact {
+	hostname, _ := os.Hostname() // it is only shown
+	c := kubernetes.Contact{Host: cmp.Or(hostname, "an unknown host"), Server: serverURL(s.config.Admin, admin, hostname)}
+	if file := s.configFile(); file != "" {
+		c.Config = settings.Absolute(file)
+	}
+	if !s.config.SharesState() { // the URL of an etcd may have a password
+		c.StateDir = settings.Absolute(s.config.State)
+	}
+	return c
+}
+
+// serverURL returns the URL of the admin API under a name that its certificate has. Without a certificate, the API only
+// listens on loopback, where another host would reach something else.
+func serverURL(c settings.Admin, admin net.Addr, hostname string) string {
+	address, listens := admin.(*net.TCPAddr)
+	pair, err := input.ReadKeyPair(c.CertFile, c.KeyFile)
+	if !listens || err != nil {
+		return ""
+	}
+	names := slices.Concat([]string{address.IP.String(), hostname}, pair.Leaf.DNSNames)
+	for _, ip := range pair.Leaf.IPAddresses {
+		names = append(names, ip.String())
+	}
+	for _, name := range names {
+		local := name == "localhost" || net.ParseIP(name).IsLoopback() && !address.IP.IsLoopback()
+		if !local && !strings.Contains(name, "*") && pair.Leaf.VerifyHostname(name) == nil {
+			return "https://" + net.JoinHostPort(name, fmt.Sprint(address.Port))
+		}
+	}
+	return ""
+}

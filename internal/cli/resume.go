@@ -1,0 +1,270 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func resumeCommand(a *app) *cobra.Command {
+	var changes web.UpgradeRequest
+	c := &cobra.Command{
+		Use:   "resume",
+		Short: "Continue what was stopped or has failed, and lift the suspensions of a cluster",
+		Long: `resume lifts every suspension of a cluster, and continues its stopped or failed rollout
+with the flags that began it, after showing the plan. Without a terminal, it needs --yes only
+if that plan has more than was approved before. A config that a node has rolled back is tried
+again, and a stopped installation is planned again.
+
+If the inventory no longer asks for the rollout, resume ends it instead. Healthy nodes
+that provision has left cordoned are uncordoned. The daemon then reconciles the cluster.
+With -o json, resume prints only the lifted suspensions.
+
+Exit status: 0 resumed, or nothing was suspended; 1 a node failed; 2 usage, configuration or
+inventory error; 3 the work cannot continue, or was not confirmed; 130 interrupted.`,
+		Example: `  provision resume --cluster k8s-prod --dry-run
+  provision resume --cluster k8s-prod`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := a.openForCluster(cmd.Context())
+			if err != nil {
+				return err
+			}
+			changes.Exclude = a.flags.exclude
+			r := &resumption{s: s, changes: changes, flags: givenFlags(cmd), prints: s.asJSON, out: a.out}
+			if r.prints { // programs expect one list on stdout
+				s.asJSON, a.out = false, a.errOut
+			}
+			return r.run(cmd.Context())
+		},
+	}
+	p := c.Flags()
+	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show what would be continued; nothing is lifted or touched")
+	p.BoolVar(&changes.OutsideWindow, "outside-window", false, "continue even if no maintenance window is open")
+	p.BoolVar(&changes.BMCRescue, "bmc-rescue", false, "power cycle a node once through its BMC if it does not come back")
+	p.BoolVar(&changes.NoHealth, "no-health", false, "skip Talos' own health check, and ignore failing controllers and diagnostics")
+	p.BoolVar(&changes.NoSnapshot, "no-snapshot", false, noSnapshotUsage)
+	p.StringVar(&changes.Manifests, "manifests", "", "how to sync the Talos bootstrap manifests: prune, apply or skip (default as before)")
+	a.addYes(c, "continue without confirmation")
+	a.addIgnoreController(c)
+	return c
+}
+
+// resumption is one `provision resume`.
+type resumption struct {
+	s *session
+	// changes has the flags that amend those of the stopped rollout, and flags their names.
+	changes web.UpgradeRequest
+	flags   []string
+	// prints is true if the lifted suspensions go to out as data.
+	prints bool
+	out    io.Writer
+
+	plan   web.Resumption
+	before web.Condition
+	lifted []web.Suspension
+}
+
+func (r *resumption) run(ctx context.Context) (err error) {
+	s, n := r.s, r.s.needToSuspend()
+	if err := s.withDaemon(ctx, need{duty: daemon.Reads, read: n.read}, r.read); err != nil {
+		return err
+	}
+	switch {
+	case r.plan.Rollout == nil && r.changes.Exclude != "":
+		return usageError("--exclude %s has no effect, because %s has no rollout to continue: omit it", r.changes.Exclude, s.flags.cluster)
+	case r.plan.Rollout != nil:
+		n.duty, n.inUse, n.read = s.unlessDry(dutyOf(*r.plan.Rollout)), exitRefused, func() error { return s.readNodes("") }
+		err = s.withDaemon(ctx, n, r.continueRollout)
+	case s.flags.dryRun:
+		n.duty = daemon.Reads
+		err = s.withDaemon(ctx, n, r.preview)
+	case r.cleansUp():
+		n.duty, n.inUse = daemon.Works, exitRefused
+		fallthrough
+	default:
+		err = s.withDaemon(ctx, n, r.liftAndCleanUp)
+	}
+	if err == nil && r.before.Has(web.BlockerInstallStopped) && r.plan.Install != nil {
+		err = r.continueInstall(ctx)
+	}
+	if r.prints && (err == nil || r.lifted != nil) {
+		s.asJSON, s.out = true, r.out
+		err = cmp.Or(s.printJSON(append([]web.Suspension{}, r.lifted...)), err)
+	}
+	return err
+}
+
+func (d client) resumer() web.Resumer {
+	return d.Client.(web.Resumer) //nolint:forcetypeassert // package daemon asserts it for both kinds of client
+}
+
+func (r *resumption) read(ctx context.Context, d client) error {
+	c, err := r.s.condition(ctx, d, r.s.flags.cluster)
+	if err != nil {
+		return err
+	}
+	r.before = *cmp.Or(c, &web.Condition{})
+	if r.plan, err = d.resumer().PlanResume(ctx, r.s.flags.cluster); errors.Is(err, web.ErrNotFound) { // an older daemon only lifts suspensions
+		return nil
+	}
+	return err
+}
+
+// cleansUp is false while a removal or a restore is unfinished, whose nodes stay cordoned.
+func (r *resumption) cleansUp() bool {
+	return (r.plan.Withdrawn || r.before.Has(web.BlockerCordoned) && !r.plan.Continues) && !r.before.Has(web.BlockerRemoval, web.BlockerRestore)
+}
+
+func (r *resumption) lift(ctx context.Context, d client) (err error) {
+	if r.lifted, err = d.suspender().Resume(ctx, r.s.flags.cluster); err == nil && len(r.lifted) > 0 {
+		say(r.s.errOut, "%s is no longer suspended\n", r.s.flags.cluster)
+	}
+	return err
+}
+
+// preview shows what liftAndCleanUp would lead to.
+func (r *resumption) preview(ctx context.Context, d client) error {
+	if r.before.Cluster != "" {
+		printConditions(r.s.out, r.before)
+	}
+	if r.plan.Withdrawn {
+		say(r.s.out, "The inventory no longer asks for the last rollout, so it would be ended.\n")
+	}
+	if r.cleansUp() {
+		say(r.s.out, "The healthy nodes that provision has cordoned would be uncordoned.\n")
+	}
+	return r.printAutomatic(ctx, d, r.s.out)
+}
+
+// printAutomatic shows the rollouts that the daemon starts by itself once the cluster is not suspended.
+func (r *resumption) printAutomatic(ctx context.Context, d client, w io.Writer) error {
+	if d.own() || r.plan.Withdrawn { // the comparison is from before its end
+		return nil
+	}
+	all, err := d.remote.Comparisons(ctx)
+	for _, c := range all {
+		automatic := slices.DeleteFunc(c.Rollouts, func(r web.Rollout) bool { return !r.Automatic })
+		if c.Cluster == r.s.flags.cluster && len(automatic) > 0 {
+			say(w, "The daemon then starts these rollouts by itself.\n")
+			printRollouts(w, wholePlan{Plan: install.Plan{Cluster: c.Cluster}, Rollouts: automatic})
+			say(w, "\n")
+		}
+	}
+	if errors.Is(err, web.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+func (r *resumption) liftAndCleanUp(ctx context.Context, d client) (err error) {
+	s := r.s
+	if r.before.Has(web.BlockerSuspended) {
+		err = r.printAutomatic(ctx, d, s.errOut)
+	}
+	if err == nil && r.cleansUp() { // first, so that the daemon does not do the same beside it
+		err = r.cleanUp(ctx, d)
+	}
+	if err = cmp.Or(r.lift(ctx, d), err); err != nil {
+		return err
+	}
+	if len(r.lifted) == 0 && !r.cleansUp() {
+		say(s.errOut, "%s is not suspended\n", s.flags.cluster)
+	}
+	for _, b := range r.before.Blockers {
+		if b.Code == web.BlockerRemoval { // it wipes a machine, and so needs a confirmation of its own
+			say(s.errOut, "%s: resume does not continue it\n  -> %s: %s\n", b.Message, b.Hint, b.Command)
+		}
+	}
+	if !r.cleansUp() { // otherwise the daemon has yet to look again
+		s.tellCondition(ctx, d)
+	}
+	return nil
+}
+
+func (r *resumption) cleanUp(ctx context.Context, d client) (err error) {
+	s := r.s
+	var done web.Cleanup
+	s.meanwhile(func() string { return "checking the nodes of " + s.flags.cluster }, func() { done, err = d.resumer().CleanUp(ctx, s.flags.cluster) })
+	if done.Ended != "" {
+		say(s.errOut, "the %s has ended, because the inventory no longer asks for it; `%s` shows what is left\n", done.Ended, s.flags.propose("plan"))
+	}
+	if len(done.Uncordoned) > 0 {
+		say(s.errOut, "uncordoned %s\n", strings.Join(done.Uncordoned, ", "))
+	}
+	for _, o := range done.Cordoned {
+		say(s.errOut, "%s, so it stays cordoned\n  -> %s\n", o.Text, o.Hint)
+	}
+	return err
+}
+
+// continueInstall plans the stopped installation again. It repeats its limits, and none of its permissions (I15).
+func (r *resumption) continueInstall(ctx context.Context) error {
+	f, request := &r.s.flags, r.plan.Install
+	f.nodes, f.until, f.maxFailures, f.outsideWindow = request.Nodes, request.Until, request.MaxFailures, r.changes.OutsideWindow
+	if !f.dryRun && !f.yes && !r.s.terminal {
+		say(r.s.errOut, "the stopped installation needs a confirmation, and there is no terminal: run `%s`\n", f.propose("install", "--yes"))
+		return nil
+	}
+	return r.s.provision(ctx)
+}
+
+// amendRequest applies the flags of resume to the request of the stopped rollout.
+func amendRequest(request, with web.UpgradeRequest) web.UpgradeRequest {
+	request.Exclude = strings.Trim(request.Exclude+","+with.Exclude, ",") // the selection never grows (I16)
+	request.Manifests = cmp.Or(with.Manifests, request.Manifests)
+	request.OutsideWindow, request.BMCRescue = with.OutsideWindow, request.BMCRescue || with.BMCRescue
+	request.NoHealth, request.NoSnapshot = request.NoHealth || with.NoHealth, request.NoSnapshot || with.NoSnapshot
+	return request
+}
+
+func (r *resumption) continueRollout(ctx context.Context, d client) error {
+	request := amendRequest(*r.plan.Rollout, r.changes)
+	job := &resumeJob{rolloutJob: &rolloutJob{s: r.s, d: d, request: request, flags: r.flags, awaitsWindow: !d.own()}, r: r}
+	return r.s.runJob(ctx, d, job)
+}
+
+// resumeJob is a rolloutJob that lifts the suspensions when it starts.
+type resumeJob struct {
+	*rolloutJob
+	r *resumption
+}
+
+// confirm needs no terminal for what has been approved before.
+func (j *resumeJob) confirm(ctx context.Context) error {
+	if j.approved && !j.s.terminal {
+		return nil
+	}
+	return j.rolloutJob.confirm(ctx)
+}
+
+// start lifts them first, because the rollout may fail at once and suspend the cluster anew.
+func (j *resumeJob) start(ctx context.Context) (work, error) {
+	if err := j.r.lift(ctx, j.d); err != nil {
+		return work{}, err
+	}
+	return j.rolloutJob.start(ctx)
+}
+
+func (j *resumeJob) report() error {
+	if j.ended.Waits != "" && j.ended.Blocked == "" {
+		say(j.s.errOut, "the daemon continues the rollout by itself, and waits for %s\n", j.ended.Waits)
+		return nil
+	}
+	return j.rolloutJob.report()
+}
+
+// resumeLine returns the command that continues a rollout. It needs no selection, because that is stored.
+func (f flags) resumeLine() string {
+	f.exclude = ""
+	return f.propose("resume")
+}

@@ -1,0 +1,61 @@
+package cli
+
+import (
+	"context"
+	"sync"
+
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// stateLabels reads nodes and events with their states in the words of their kind of rollout. They only name their run,
+// so the kind comes from the history. Output for programs keeps the stored states.
+type stateLabels struct {
+	s *session
+	d client
+
+	mu    sync.Mutex
+	kinds map[string]string // by run
+}
+
+func (s *session) labelsOf(d client) *stateLabels {
+	return &stateLabels{s: s, d: d, kinds: map[string]string{}}
+}
+
+// of returns the label of a state in a run, or the state itself if the history does not have the run.
+func (l *stateLabels) of(ctx context.Context, run, state string) string {
+	if l.s.asJSON || !rollout.HasLabels(state) {
+		return state
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, asked := l.kinds[run]; !asked {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), workSilence) // an event that was read is still shown
+		defer cancel()
+		history, err := l.d.History(ctx, l.s.flags.cluster)
+		if err != nil {
+			l.s.log.Info("cannot read the history, so stored states are shown", "run", run, "error", err)
+		}
+		l.kinds[run] = ""
+		for _, past := range history {
+			l.kinds[past.ID] = past.Kind
+		}
+	}
+	return rollout.Of(l.kinds[run]).Label(state)
+}
+
+func (l *stateLabels) nodes(ctx context.Context) ([]store.Node, error) {
+	nodes, err := l.d.Nodes(ctx, l.s.flags.cluster)
+	for i, n := range nodes {
+		nodes[i].State = l.of(ctx, n.Run, n.State)
+	}
+	return nodes, err
+}
+
+func (l *stateLabels) streamEvents(ctx context.Context, o web.StreamOptions, visit func(web.Event) error) error {
+	return l.d.StreamEvents(ctx, o, func(e web.Event) error {
+		e.State, e.Previous = l.of(ctx, e.Run, e.State), l.of(ctx, e.Run, e.Previous)
+		return visit(e)
+	})
+}

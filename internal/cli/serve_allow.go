@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/safety/reach"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/source"
+)
+
+// checkReach returns what a commit names on this host without permission. folder is its inventory.
+func checkReach(g settings.Git, remedy reach.Remedy, folder string, nodes []inventory.Node) inventory.Findings {
+	switch {
+	case g.URL == "":
+		return nil
+	case len(g.VerifyKeys) > 0:
+		return reach.Allowed(g.Allow).Misdirected(remedy, nodes)
+	}
+	return reach.Allowed(g.Allow).Refusals(remedy, repositoryOf(g, folder), folder, nodes)
+}
+
+// repositoryOf returns the top of the checkout whose inventory is in a folder.
+func repositoryOf(g settings.Git, folder string) string {
+	return strings.TrimSuffix(folder, filepath.Join("/", g.Path))
+}
+
+// inherited returns what the daemon allows beside serve.git.allow, and warns of it.
+func (s *session) inherited(ctx context.Context, src *source.Source) reach.Allowed {
+	g, kept := s.config.Serve.Git, reach.Inheritance(s.config.Checkouts())
+	inherited, err := kept.Update(g.Allow, func() reach.Allowed {
+		folder := src.KeptFolder(ctx)
+		if folder == "" || len(g.VerifyKeys) > 0 {
+			return nil
+		}
+		tree, _, err := inventory.Load(folder)
+		if err != nil {
+			return nil // the source reports it
+		}
+		workdir, _ := os.Getwd()
+		return reach.Needed(repositoryOf(g, folder), folder, workdir, tree.Nodes)
+	})
+	if err != nil {
+		s.log.Warn("cannot keep the permissions that predate serve.git.allow", "error", err)
+	}
+	if len(inherited) == 0 || len(g.VerifyKeys) > 0 {
+		return nil
+	}
+	list, _ := yaml.Marshal(map[string]*yaml.Node{"allow": inherited.With(g.Allow).YAML()}) // it has only strings
+	say(s.errOut, "warning: serve.git.allow is missing entries that this daemon accepted before. They stay allowed until you delete %s. Add this under serve.git:\n", kept.File())
+	_, _ = s.errOut.Write(list)
+	return inherited
+}
+
+// password returns the password of a BMC for the daemon. A file of the commit in use replaces one of the host.
+func (f *followed) password(ctx context.Context, b inventory.BMC) (string, error) {
+	folder, git := f.src.Status().Good.Folder, *f.git.Load()
+	if git.URL == "" || b.PasswordFile == "" {
+		return f.session.password(ctx, b)
+	}
+	// The node of a job may be from an older commit, in which the path meant another file.
+	if refused := checkReach(git, reach.Remedy{}, folder, []inventory.Node{{BMC: inventory.BMC{PasswordFile: b.PasswordFile}}}); len(refused) > 0 {
+		return "", fmt.Errorf("%w: the commit in use no longer has the password file %s: start the job again", bmc.ErrNoAccount, b.PasswordFile)
+	}
+	if file := reach.Allowed(git.Allow).CommittedPassword(repositoryOf(git, folder), folder, b.PasswordFile); file != "" {
+		b.PasswordFile = file
+	}
+	return f.session.password(ctx, b)
+}

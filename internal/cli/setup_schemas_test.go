@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestInitWritesTheSchemasThatItsFilesName(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	provision(t, "init", "--no-doctor", "--sops=false", "--interface", "lo", "--other-dhcp", "yes",
+		"--config", filepath.Join(dir, "provision.yaml"), "--inventory", filepath.Join(dir, "site/nodes")).says(t, exitDone)
+	for file, key := range map[string]string{"provision.yaml": `"autoUpgrade"`, "site/nodes/_defaults.yaml": `"kernelArgs"`} {
+		first, _, _ := strings.Cut(textOf(t, filepath.Join(dir, file)), "\n")
+		schema, named := strings.CutPrefix(first, "# yaml-language-server: $schema=")
+		if !named || !strings.Contains(textOf(t, filepath.Join(dir, filepath.Dir(file), schema)), key) {
+			t.Errorf("%s starts with %q, want a schema with %s", file, first, key)
+		}
+	}
+}
+
+func TestInitReplacesASchemaOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	config, schema := filepath.Join(dir, "provision.yaml"), filepath.Join(dir, inventorySchemaFile)
+	writeFile(t, schema, "{}")
+	provision(t, "init", "--no-doctor", "--sops=false", "--interface", "lo", "--other-dhcp", "yes", "--config", config).says(t, exitDone)
+	if textOf(t, schema) != "{}" {
+		t.Error("init replaced the schema")
+	}
+	before := textOf(t, config)
+	provision(t, "init", "--schemas", "--sops", "--config", config).says(t, exitUsage, "sops")
+	provision(t, "init", "--schemas", "--config", config).says(t, exitDone, schema)
+	if textOf(t, schema) != provision(t, "inventory", "schema").out || textOf(t, config) != before {
+		t.Error("want the current schema and an unchanged provision.yaml")
+	}
+}

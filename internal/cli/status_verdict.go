@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// verdicts returns the health of whole clusters. Only a daemon of another process knows any.
+func (d client) verdicts(ctx context.Context, cluster string) ([]web.ClusterHealth, error) {
+	if d.own() {
+		return nil, nil
+	}
+	all, err := d.remote.ClusterHealths(ctx, cluster)
+	if errors.Is(err, web.ErrNotFound) { // the daemon is older than this command
+		return nil, nil
+	}
+	return all, err
+}
+
+// printVerdicts prints the verdicts on the clusters of some nodes, with the findings that printRemedies and the conditions lack.
+// Of several clusters, it omits those that need nobody.
+func printVerdicts(w io.Writer, all []web.ClusterHealth, nodes []heldNode) {
+	shown := map[string]bool{}
+	for _, n := range nodes {
+		shown[n.Cluster] = true
+	}
+	all = slices.DeleteFunc(slices.Clone(all), func(h web.ClusterHealth) bool {
+		return !shown[h.Cluster] || len(shown) > 1 && h.Status == web.ClusterHealthy && len(h.Notices()) == 0
+	})
+	if len(all) > 0 {
+		say(w, "\n")
+	}
+	for _, h := range all {
+		size := ""
+		if etcd, found := h.FullestEtcd(); found {
+			size = "; etcd has " + health.Database(etcd).String()
+		}
+		say(w, "Cluster %s is %s%s\n", h.Cluster, h.Status, size)
+		for _, f := range slices.DeleteFunc(h.Notices(), web.HealthIssue.IsBlocker) {
+			text := strings.TrimPrefix(f.Node+": "+f.Text, ": ")
+			if f.Status == web.ClusterHealthy {
+				text = "warning: " + text
+			}
+			say(w, "  %s\n", text)
+			if f.Hint != "" {
+				say(w, "  -> %s\n", f.Hint)
+			}
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func suspendCommand(a *app) *cobra.Command {
+	var reason string
+	c := &cobra.Command{
+		Use:   "suspend",
+		Short: "Suspend all automatic work on a cluster",
+		Long: `suspend keeps the daemon from installing, upgrading and configuring a cluster automatically,
+until ` + "`provision resume`" + `. Automatic work in progress is paused until then.
+The suspension follows the machines through renames. Commands still work, and neither
+they nor a commit lift it. ` + "`provision status`" + ` shows it.` + exitOfState,
+		Example: `  provision suspend --cluster k8s-prod --reason "the storage is being migrated"`,
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := a.openForCluster(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return s.withDaemon(cmd.Context(), s.needToSuspend(), func(ctx context.Context, d client) error {
+				suspension, err := d.suspender().Suspend(ctx, a.flags.cluster, reason)
+				switch {
+				case err != nil:
+					return err
+				case a.printsData():
+					return a.printJSON(suspension)
+				}
+				s.tellCondition(ctx, d)
+				return nil
+			})
+		},
+	}
+	c.Flags().StringVar(&reason, "reason", "", "why the cluster is suspended, shown to other operators")
+	return c
+}
+
+// needToSuspend includes the inventory, by which a daemon finds the machines of the cluster.
+func (s *session) needToSuspend() need {
+	return need{duty: daemon.Holds, read: func() (err error) {
+		if s.tree == nil {
+			s.tree, err = s.loadInventory(s.config)
+		}
+		return err
+	}}
+}
+
+// suspender returns the daemon with the methods that the released daemon.Client lacks.
+func (d client) suspender() web.Suspender {
+	return d.Client.(web.Suspender) //nolint:forcetypeassert // package daemon asserts it for both kinds of client
+}
+
+// suspensions returns those of a cluster, or of all. An older daemon has none.
+func (d client) suspensions(ctx context.Context, cluster string) ([]web.Suspension, error) {
+	all, err := d.suspender().Suspensions(ctx)
+	if errors.Is(err, web.ErrNotFound) {
+		return nil, nil
+	}
+	return suspensionsOf(all, cluster), err
+}
+
+func suspensionsOf(all []web.Suspension, cluster string) []web.Suspension {
+	return slices.DeleteFunc(slices.Clone(all), func(s web.Suspension) bool { return cluster != "" && s.Cluster != "" && s.Cluster != cluster })
+}

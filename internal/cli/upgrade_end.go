@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"context"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// tellResult prints how the nodes ended.
+func (s *session) tellResult(result web.UpgradeInfo, done string) {
+	counts := map[upgrade.State]int{}
+	var cordoned []string
+	for _, n := range result.Nodes {
+		counts[upgrade.State(n.State)]++
+		if n.Cordoned {
+			cordoned = append(cordoned, n.Node)
+		}
+	}
+	ended := counts[upgrade.Upgraded] + counts[upgrade.Failed] + counts[upgrade.Held]
+	say(s.out, "\n%d %s, %d failed, %d held", counts[upgrade.Upgraded], done, counts[upgrade.Failed], counts[upgrade.Held])
+	if open := len(result.Nodes) - ended; open > 0 {
+		say(s.out, ", %d in progress", open)
+	}
+	say(s.out, "\n")
+	for _, n := range result.Nodes {
+		if !upgrade.State(n.State).GivenUp() {
+			continue
+		}
+		say(s.out, "\n%s %s: %s: %s\n  -> %s\n", n.Node, strings.ToLower(n.State), n.Message, n.Error, n.Hint)
+	}
+	for _, f := range result.Findings {
+		say(s.out, "\n%s\n", lines(f))
+	}
+	if len(cordoned) > 0 {
+		say(s.out, "\nleft cordoned: %s\n", strings.Join(cordoned, ", "))
+	}
+}
+
+// abandonUpgrade ends the unfinished upgrade, and prints in which state that leaves its nodes.
+func (s *session) abandonUpgrade(ctx context.Context, d client, r web.UpgradeRequest) (err error) {
+	var info web.UpgradeInfo
+	kind, _ := r.Kind()
+	if abandoner, able := d.Client.(web.KindAbandoner); able && !rollout.Of(kind).Versioned() { // `upgrade --abandon` ends every kind
+		info, err = abandoner.AbandonKind(ctx, s.flags.cluster, kind)
+	} else {
+		info, err = d.AbandonUpgrade(ctx, s.flags.cluster)
+	}
+	if err != nil {
+		return err
+	}
+	var answer any = info.Abandoned
+	if info.Abandoned == nil { // an older daemon only sends the fields that both types have
+		info.Findings = nil
+		answer = info
+	}
+	result, err := decode[upgrade.Result](answer)
+	if err != nil {
+		return err
+	}
+	if s.asJSON {
+		return s.printJSON(result)
+	}
+	say(s.out, "%s: the %s was abandoned.\n", result.Run, titleOf(result.Cluster, result.Software, result.Target))
+	for _, n := range result.Nodes {
+		if n.State != upgrade.Upgraded && n.State != upgrade.Held {
+			say(s.out, "%s was left in state %s (%s); check it\n", n.Node, rollout.Of(result.Software).Label(string(n.State)), n.Message)
+		}
+		if n.Cordoned {
+			say(s.out, "%s stays cordoned: uncordon it with `kubectl uncordon %s`\n", n.Node, n.KubernetesName)
+		}
+	}
+	return nil
+}
+
+// titleOf names a rollout, such as "upgrade of k8s-prod to Talos v1.14.1".
+func titleOf(cluster string, software upgrade.Software, target upgrade.Version) string {
+	return rollout.Fill(rollout.Of(software).Title, "{cluster}", cluster, "{to}", target.String())
+}

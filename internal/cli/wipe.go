@@ -1,0 +1,179 @@
+package cli
+
+import (
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+const wipeDataDisksUsage = "also wipe all data disks, with the `method` fast or zeroes"
+
+// wiper is what both kinds of daemon have beside daemon.Client.
+type wiper interface {
+	web.Wiper
+	WaitWipe(ctx context.Context, id string) (web.WipeInfo, error)
+}
+
+var _, _ wiper = (*web.Client)(nil), (*daemon.Own)(nil)
+
+func wipeCommand(a *app) *cobra.Command {
+	var (
+		r      web.WipeRequest
+		reboot upgradeFlags
+	)
+	c := &cobra.Command{
+		Use:   "wipe",
+		Short: "Wipe data disks of a node that is running or in maintenance mode",
+		Long: `wipe shows each disk with what is on it, asks for confirmation, and wipes it through the
+Talos API. It refuses the system disk, and a disk that is mounted, that the machine config
+uses, or that a process holds open. On a running node, the windows, checks and hooks of
+upgrades apply. Afterwards it probes the disks again, and records them in the history.
+
+The method fast removes partition tables and signatures. It cannot remove the later copies
+of a Ceph label. The method zeroes overwrites the whole disk, which may take a day, and is
+not a secure erase. All disks are written at once, and Talos finishes them even if wipe is
+interrupted.
+
+Talos deactivates LVM volumes and RAID arrays only since 1.14. Before that, such a disk
+needs --reboot, and fast then leaves the signatures inside its partitions and volumes.
+Talos does not report which other disks belong to an inactive volume group.
+
+Exit status: 0 done; 1 the wipe failed; 2 usage, configuration or inventory error; 3 refused for
+safety; 130 interrupted.`,
+		Example: `  provision wipe node-03 --cluster k8s-prod --disk S4EVNX0R --dry-run
+  provision wipe node-03 --cluster k8s-prod --disk /dev/sdb --disk /dev/sdc --reboot
+  provision wipe node-03 --cluster k8s-prod --disk /dev/sdb --method zeroes`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r.OutsideWindow, r.NoDrain, r.NoHealth, r.NoSnapshot = reboot.OutsideWindow, reboot.NoDrain, reboot.NoHealth, reboot.NoSnapshot
+			r.SingleNode, r.EvictBarePods, r.DrainTimeout = reboot.SingleNode, reboot.EvictBarePods, reboot.DrainTimeout
+			return a.wipe(cmd.Context(), r, reboot.kubeconfig)
+		},
+	}
+	p := c.Flags()
+	p.StringSliceVar(&r.Disks, "disk", nil, "serial, WWID or path of a whole disk; repeat it for several")
+	p.StringVar(&r.Method, "method", "fast", "fast or zeroes")
+	p.StringVar(&r.WipeVolumes, "wipe-volumes", "", "user volumes on these disks that may be lost, comma-separated")
+	p.BoolVar(&r.Reboot, "reboot", false, "drain and reboot the node if Talos cannot release a disk otherwise")
+	p.BoolVar(&r.SkipChecks, "skip-checks", false, "do not run upgrade.checks, such as one on Ceph that fails until this disk is back")
+	reboot.shareFlags(c, []string{"outside-window", "no-drain", "no-health", "no-snapshot", "single-node", "evict-bare-pods", "drain-timeout", "kubeconfig"})
+	a.addYes(c, "wipe the disks without confirmation")
+	a.addIgnoreController(c)
+	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
+	return c
+}
+
+// wipe plans the wipe and, unless --dry-run is given, carries it out.
+func (a *app) wipe(ctx context.Context, r web.WipeRequest, kubeconfig string) error {
+	s, err := a.openForCluster(ctx)
+	if err != nil {
+		return err
+	}
+	if r.Cluster, r.Node = a.flags.cluster, a.bareNodes(); len(r.Disks) == 0 {
+		return usageError("specify --disk with the serial, WWID or path of each disk to wipe")
+	}
+	read := func() error {
+		if err := s.readNodes(r.Node); err != nil {
+			return err
+		}
+		if len(s.selected) != 1 {
+			return usageError("specify one node: disks are wiped on one node at a time")
+		}
+		r.Node, s.selected = s.selected[0].Name, nil // a wipe boots no node
+		return nil
+	}
+	n := need{duty: s.unlessDry(daemon.Works), read: read, kubeconfig: kubeconfig, inUse: exitRefused}
+	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
+		w, _ := d.Client.(wiper)
+		return s.runJob(ctx, d, &wipeJob{s: s, wiper: w, request: r})
+	})
+}
+
+// wipeJob is the jobCommand of a wipe.
+type wipeJob struct {
+	s       *session
+	wiper   wiper
+	request web.WipeRequest
+	planned web.WipePlan
+	ended   web.WipeInfo
+}
+
+func (j *wipeJob) subject() string { return "the disks of " + j.request.Node }
+
+func (j *wipeJob) plan(ctx context.Context) (err error) {
+	j.planned, err = j.wiper.PlanWipe(ctx, j.request)
+	j.request.Digest = j.planned.Digest
+	return err
+}
+
+func (j *wipeJob) review() error {
+	if err := j.s.tellWipe(j.planned); err != nil {
+		return err
+	}
+	return refusedStatus(j.planned.Refusals)
+}
+
+func (j *wipeJob) confirm(ctx context.Context) error {
+	s, plan := j.s, j.planned
+	if s.flags.yes {
+		return nil
+	}
+	paths := make([]string, 0, len(plan.Disks))
+	for _, d := range plan.Disks {
+		paths = append(paths, d.Path)
+	}
+	what, reboot := strings.Join(paths, ", ")+" of "+plan.Node, ""
+	if plan.Reboots {
+		reboot = ", and the node REBOOTED"
+	}
+	if !s.terminal {
+		return &statusError{exitRefused, what + " would be wiped, but there is no terminal to confirm: pass --yes"}
+	}
+	say(s.errOut, "\n%s will be WIPED%s.\nContinue? Type yes: ", what, reboot)
+	return s.askYes(ctx)
+}
+
+func (j *wipeJob) start(ctx context.Context) (work, error) {
+	info, err := j.wiper.StartWipe(ctx, j.request)
+	return work{name: "the wipe of " + info.Node, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
+		j.ended, err = j.wiper.WaitWipe(ctx, info.ID)
+		return err
+	}}, err
+}
+
+func (j *wipeJob) report() error {
+	return outcomeStatus(j.ended.Outcome, j.ended.Error, "Talos finishes the disks that it has begun, but nothing is verified: run this again")
+}
+
+func (s *session) tellWipe(plan web.WipePlan) error {
+	if s.asJSON && s.flags.dryRun {
+		return s.printJSON(plan)
+	}
+	out := s.out
+	if s.asJSON {
+		out = s.errOut // standard output is for events
+	}
+	mode := ""
+	if plan.Maintenance {
+		mode = ", in maintenance mode"
+	}
+	say(out, "%s of %s at %s%s:\n", plan.Node, plan.Cluster, orDash(plan.Host), mode)
+	for i, step := range plan.Steps {
+		say(out, "  %d. %s\n", i+1, step)
+	}
+	if len(plan.Steps) > 0 {
+		say(out, "\nThis will be LOST:\n")
+	}
+	for _, d := range plan.Disks {
+		say(out, "  %s\n", d)
+	}
+	tellObstacles(out, plan.Notes, plan.Refusals)
+	if plan.Command != "" {
+		say(out, "\nTo accept that: %s\n", plan.Command)
+	}
+	return nil
+}

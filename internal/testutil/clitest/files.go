@@ -1,0 +1,59 @@
+// Package clitest has what the unit tests and the fleet tests of the commands share.
+package clitest
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/needs"
+)
+
+// WriteFile writes a private file.
+func WriteFile(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// ReadFile returns the text of a file.
+func ReadFile(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// RunGit runs git without the host's settings, and returns its output.
+func RunGit(t *testing.T, dir string, args ...string) string {
+	t.Helper()
+	command := exec.CommandContext(t.Context(), needs.Program(t, "git"), append([]string{"-C", dir, "-c", "user.name=Ann", "-c", "user.email=ann@example.com"}, args...)...)
+	command.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_NOSYSTEM=1")
+	output, err := command.CombinedOutput()
+	if err != nil {
+		t.Fatalf("git %q: %v\n%s", args, err, output)
+	}
+	return strings.TrimSpace(string(output))
+}
+
+// CommitFolder commits all files, in a new repository if there is none. It returns the commit.
+func CommitFolder(t *testing.T, dir string) string {
+	t.Helper()
+	if !Exists(filepath.Join(dir, ".git")) {
+		RunGit(t, dir, "init", "-q", "-b", "main")
+	}
+	RunGit(t, dir, "add", "-A")
+	RunGit(t, dir, "commit", "-q", "--allow-empty", "-m", "Change the fleet")
+	return RunGit(t, dir, "rev-parse", "HEAD")
+}
+
+// Exists reports whether there is a file or a folder.
+func Exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
