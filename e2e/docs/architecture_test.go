@@ -2,6 +2,8 @@ package docs
 
 import (
 	"go/build"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -81,6 +83,56 @@ func TestEveryDependencyFollowsTheArrowsOfTheArchitecture(t *testing.T) {
 				t.Errorf("%s depends on %s, but no arrows of docs/architecture.md lead there", from, to)
 			}
 			seen[to] = true
+		}
+	}
+}
+
+// listPackages returns the folders with Go files in and below a folder of the module.
+func listPackages(t *testing.T, folder string) []string {
+	t.Helper()
+	var packages []string
+	err := fs.WalkDir(os.DirFS(root), folder, func(name string, _ fs.DirEntry, err error) error {
+		if dir := filepath.Dir(name); strings.HasSuffix(name, ".go") && !slices.Contains(packages, dir) {
+			packages = append(packages, dir)
+		}
+		return err
+	})
+	if err != nil || len(packages) == 0 {
+		t.Fatalf("%s has %d packages: %v", folder, len(packages), err)
+	}
+	return packages
+}
+
+func TestAnAreaImportsOnlyWhatItsDocumentationAllows(t *testing.T) {
+	t.Parallel()
+	indented := regexp.MustCompile(`(?m)^//\t(.*)$`)
+	for _, from := range listPackages(t, "internal") {
+		area := "internal/" + strings.Split(from, "/")[1]
+		allowed := []string{area}
+		for _, line := range indented.FindAllStringSubmatch(userdocs.Text(t, root, area+"/doc.go"), -1) {
+			allowed = append(allowed, strings.Fields(line[1])...)
+		}
+		for _, to := range importsOf(t, from) {
+			if !slices.ContainsFunc(allowed, func(top string) bool { return strings.HasPrefix(to+"/", top+"/") }) {
+				t.Errorf("%s imports %s, which %s/doc.go does not allow", from, to, area)
+			}
+		}
+	}
+}
+
+func TestTheTreeOfTheArchitectureHasEveryFolderOfTheController(t *testing.T) {
+	t.Parallel()
+	tree := strings.Split(userdocs.Text(t, root, "docs/architecture.md"), "```")[1]
+	for _, top := range []string{"cmd", "internal", "provisioner"} {
+		branch := regexp.MustCompile(`(?m)^` + top + `/.*\n( .*\n)*`).FindString(tree)
+		for _, name := range listPackages(t, top) {
+			below := strings.Split(name, "/")[1:]
+			if slices.Contains(below, "internal") {
+				t.Errorf("%s belongs in an area of internal/", name)
+			}
+			if len(below) > 0 && !strings.Contains(branch, " "+below[0]+"/") {
+				t.Errorf("the tree in docs/architecture.md lacks %s/%s", top, below[0])
+			}
 		}
 	}
 }

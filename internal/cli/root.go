@@ -1,4 +1,3 @@
-// Package cli has the commands of provision. They read flags and settings, ask a daemon or the controller, and print the result.
 package cli
 
 import (

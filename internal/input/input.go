@@ -1,5 +1,3 @@
-// Package input is the one reader of the files that the inventory, the settings or a flag can name. It bounds their size,
-// decodes their text, and parses YAML within limits. Its errors have file and line, and nothing of a secret (I9).
 package input
 
 import (

@@ -1,0 +1,9 @@
+// Package safety is the area for what stands between a job and a working machine: the observation, the preflight and
+// its permits, the approved plan, checks and drains, power, and what an unverified commit may name.
+//
+// This area may import these packages of the module, and those below them:
+//
+//	internal/input internal/util internal/cluster/record internal/cluster/verdict
+//	provisioner/clock provisioner/machineconfig provisioner/machines provisioner/store provisioner/talos provisioner/upgrade
+//	bmc inventory
+package safety
