@@ -11,9 +11,28 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
+// daemonAPI has every call that a command makes. *web.Client and *daemon.Own implement it.
+type daemonAPI interface {
+	daemon.Client
+	web.BackupKeeper
+	web.Comparer
+	web.ConditionReader
+	web.KindAbandoner
+	web.PartsReader
+	web.PendingKeeper
+	web.Restorer
+	web.Resumer
+	web.SurvivorSaver
+	web.Suspender
+	web.Wiper
+	PendingRestores(ctx context.Context) (web.PendingRestores, error)
+	WaitRestore(ctx context.Context, id string) (web.RestoreInfo, error)
+	WaitWipe(ctx context.Context, id string) (web.WipeInfo, error)
+}
+
 // client is the daemon that a command asks.
 type client struct {
-	daemon.Client
+	daemonAPI
 	// remote is the same daemon if it is in another process. Otherwise it is nil.
 	remote *web.Client
 }

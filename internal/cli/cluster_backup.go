@@ -43,10 +43,10 @@ configuration or inventory error; 130 interrupted.`,
 		Example: `  provision cluster backup take k8s-prod`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withBackups(cmd.Context(), "taking an etcd snapshot of", func(ctx context.Context, d web.BackupKeeper) error {
+			return a.withBackups(cmd.Context(), "taking an etcd snapshot of", func(ctx context.Context, d client) error {
 				take := d.TakeSnapshot
 				if withoutQuorum {
-					take = d.(web.SurvivorSaver).TakeSnapshotWithoutQuorum //nolint:forcetypeassert // both kinds of client assert it
+					take = d.TakeSnapshotWithoutQuorum
 				}
 				taken, err := take(ctx, a.flags.cluster)
 				if err != nil {
@@ -80,7 +80,7 @@ Exit status: 0 done; 1 the storage cannot be read; 2 usage, configuration or inv
   provision cluster backup list k8s-prod -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withBackups(cmd.Context(), "listing the etcd snapshots of", func(ctx context.Context, d web.BackupKeeper) error {
+			return a.withBackups(cmd.Context(), "listing the etcd snapshots of", func(ctx context.Context, d client) error {
 				all, err := d.Snapshots(ctx, a.flags.cluster)
 				switch {
 				case err != nil:
@@ -141,7 +141,7 @@ func (a *app) verifySnapshot(ctx context.Context, keys *agekeys.Unlocker, reques
 	var verified web.VerifiedSnapshot
 	a.unlocking(ctx, keys, func(identities web.Identities) (locked []web.AgeHeader) { // no progress line may cross a prompt
 		request.Identities = identities
-		err = a.withBackups(ctx, "verifying an etcd snapshot of", func(ctx context.Context, d web.BackupKeeper) (err error) {
+		err = a.withBackups(ctx, "verifying an etcd snapshot of", func(ctx context.Context, d client) (err error) {
 			verified, err = d.VerifySnapshot(ctx, a.flags.cluster, request)
 			if refusal, is := errors.AsType[*web.Error](err); is {
 				locked = refusal.Locked
@@ -166,7 +166,7 @@ func (a *app) verifySnapshot(ctx context.Context, keys *agekeys.Unlocker, reques
 }
 
 // withBackups calls command with the daemon. If that takes a while, it says what it is doing to the cluster.
-func (a *app) withBackups(ctx context.Context, doing string, command func(context.Context, web.BackupKeeper) error) error {
+func (a *app) withBackups(ctx context.Context, doing string, command func(context.Context, client) error) error {
 	s, err := a.openForCluster(ctx)
 	if err != nil {
 		return err
@@ -178,6 +178,6 @@ func (a *app) withBackups(ctx context.Context, doing string, command func(contex
 				say(a.errOut, "%s %s (%s) ...\n", doing, a.flags.cluster, board.Span(time.Since(began)))
 			}
 		})()
-		return command(ctx, d.Client.(web.BackupKeeper)) //nolint:forcetypeassert // both kinds of client assert it
+		return command(ctx, d)
 	})
 }

@@ -22,12 +22,6 @@ type restoreFlags struct {
 	abandon  bool
 }
 
-// restorer is what both kinds of daemon have beside daemon.Client.
-type restorer interface {
-	web.Restorer
-	WaitRestore(ctx context.Context, id string) (web.RestoreInfo, error)
-}
-
 func clusterRestoreCommand(a *app) *cobra.Command {
 	var f restoreFlags
 	c := &cobra.Command{
@@ -89,11 +83,10 @@ func (a *app) restoreEtcd(ctx context.Context, f restoreFlags) error {
 		return err
 	}
 	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Works), read: read, inUse: exitRefused}, func(ctx context.Context, d client) error {
-		r, _ := d.Client.(restorer)
 		if !f.abandon {
-			return s.runJob(ctx, d, &restoreJob{s: s, restorer: r, keys: keys, request: f.RestoreRequest})
+			return s.runJob(ctx, d, &restoreJob{s: s, restorer: d, keys: keys, request: f.RestoreRequest})
 		}
-		info, err := r.AbandonRestore(ctx, f.Cluster)
+		info, err := d.AbandonRestore(ctx, f.Cluster)
 		if err == nil {
 			s.tellAbandoned(info, f.identity)
 		}
@@ -115,12 +108,10 @@ func addSkipHashCheck(c *cobra.Command, skip *bool) {
 	c.Flags().BoolVar(skip, "skip-hash-check", false, "accept a database without a checksum, such as a copy of member/snap/db")
 }
 
-var _, _ restorer = (*web.Client)(nil), (*daemon.Own)(nil)
-
 // restoreJob is the jobCommand of an etcd restore.
 type restoreJob struct {
 	s        *session
-	restorer restorer
+	restorer client
 	keys     *agekeys.Unlocker
 	request  web.RestoreRequest
 	planned  web.RestorePlan

@@ -225,8 +225,8 @@ func (j *rotationJob) olderSnapshots(ctx context.Context) (older []string, err e
 			retired = r.Time
 		}
 	}
-	all, err := j.d.Client.(web.BackupKeeper).Snapshots(ctx, j.flags.Cluster) //nolint:forcetypeassert // both kinds of client assert it
-	if errors.Is(err, web.ErrInvalid) {                                       // no storage is configured
+	all, err := j.d.Snapshots(ctx, j.flags.Cluster)
+	if errors.Is(err, web.ErrInvalid) { // no storage is configured
 		return nil, nil
 	}
 	for _, s := range all {

@@ -12,7 +12,7 @@ import (
 
 // conditions returns those of a cluster, or of all. Their commands reach the daemon in the way that this one has.
 func (s *session) conditions(ctx context.Context, d client, cluster string) ([]web.Condition, error) {
-	all, err := d.Client.(web.ConditionReader).Conditions(ctx, cluster) //nolint:forcetypeassert // package daemon asserts it for both kinds of client
+	all, err := d.Conditions(ctx, cluster)
 	for i := range all {
 		all[i] = all[i].Via(s.flags.location()...)
 	}

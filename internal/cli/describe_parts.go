@@ -14,7 +14,7 @@ func (s *session) describeWithParts(ctx context.Context, d client, detail web.No
 			return err
 		}
 	}
-	parts, err := web.ReadParts(ctx, d.Client, detail.Cluster, detail.Node)
+	parts, err := d.Hardware(ctx, detail.Cluster, detail.Node)
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ func (s *session) withOwnDaemon(ctx context.Context, n need, command func(contex
 		if n.duty.ChangesMachines() {
 			defer inBackground(ctx, func(ctx context.Context) { s.serveGuests(ctx, own) })()
 		}
-		return s.explainManaged(command(ctx, client{Client: own}))
+		return s.explainManaged(command(ctx, client{daemonAPI: own}))
 	}))
 }
 

@@ -10,11 +10,7 @@ import (
 
 // recallPending tells a cluster which config keys rollouts have left pending.
 func recallPending(ctx context.Context, d client, r *health.Cluster) error {
-	keeper, able := d.Client.(web.PendingKeeper)
-	if !able {
-		return nil
-	}
-	book, err := keeper.PendingKeys(ctx)
+	book, err := d.PendingKeys(ctx)
 	r.SetPending(book)
 	return err
 }

@@ -63,7 +63,7 @@ Rollouts and missing secrets do not change the status.`,
 
 // reportPlan prints a plan with the unfinished restore of its cluster, and returns an error with the exit status.
 func (s *session) reportPlan(ctx context.Context, d client, p wholePlan) error {
-	pending, err := d.pendingRestores(ctx)
+	pending, err := d.PendingRestores(ctx)
 	if err != nil {
 		return err
 	}

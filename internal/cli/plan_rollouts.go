@@ -51,12 +51,11 @@ func (s *session) compare(ctx context.Context, d client, p install.Plan) (wholeP
 	if whole.Suspensions, err = d.suspensions(ctx, p.Cluster); err != nil {
 		whole.Uncompared = []string{"cannot tell whether the cluster is suspended: " + err.Error()}
 	}
-	comparer, able := d.Client.(web.Comparer)
-	if !able || p.Count(install.ActionInstall, install.ActionFail) == len(p.Nodes) {
+	if p.Count(install.ActionInstall, install.ActionFail) == len(p.Nodes) {
 		return whole, nil
 	}
 	var c web.Comparison
-	s.meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() { c, err = comparer.Compare(ctx, p.Cluster) })
+	s.meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() { c, err = d.Compare(ctx, p.Cluster) })
 	if err != nil {
 		c.Unknown = []string{err.Error()}
 	}

@@ -104,17 +104,13 @@ func (r *resumption) run(ctx context.Context) (err error) {
 	return err
 }
 
-func (d client) resumer() web.Resumer {
-	return d.Client.(web.Resumer) //nolint:forcetypeassert // package daemon asserts it for both kinds of client
-}
-
 func (r *resumption) read(ctx context.Context, d client) error {
 	c, err := r.s.condition(ctx, d, r.s.flags.cluster)
 	if err != nil {
 		return err
 	}
 	r.before = *cmp.Or(c, &web.Condition{})
-	if r.plan, err = d.resumer().PlanResume(ctx, r.s.flags.cluster); errors.Is(err, web.ErrNotFound) { // an older daemon only lifts suspensions
+	if r.plan, err = d.PlanResume(ctx, r.s.flags.cluster); errors.Is(err, web.ErrNotFound) { // an older daemon only lifts suspensions
 		return nil
 	}
 	return err
@@ -126,7 +122,7 @@ func (r *resumption) cleansUp() bool {
 }
 
 func (r *resumption) lift(ctx context.Context, d client) (err error) {
-	if r.lifted, err = d.suspender().Resume(ctx, r.s.flags.cluster); err == nil && len(r.lifted) > 0 {
+	if r.lifted, err = d.Resume(ctx, r.s.flags.cluster); err == nil && len(r.lifted) > 0 {
 		say(r.s.errOut, "%s is no longer suspended\n", r.s.flags.cluster)
 	}
 	return err
@@ -194,7 +190,7 @@ func (r *resumption) liftAndCleanUp(ctx context.Context, d client) (err error) {
 func (r *resumption) cleanUp(ctx context.Context, d client) (err error) {
 	s := r.s
 	var done web.Cleanup
-	s.meanwhile(func() string { return "checking the nodes of " + s.flags.cluster }, func() { done, err = d.resumer().CleanUp(ctx, s.flags.cluster) })
+	s.meanwhile(func() string { return "checking the nodes of " + s.flags.cluster }, func() { done, err = d.CleanUp(ctx, s.flags.cluster) })
 	if done.Ended != "" {
 		say(s.errOut, "the %s has ended, because the inventory no longer asks for it; `%s` shows what is left\n", done.Ended, s.flags.propose("plan"))
 	}

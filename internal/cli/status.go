@@ -218,7 +218,7 @@ func (s *session) readStatus(ctx context.Context, picked func(cluster, node stri
 			now.suspensions, err = d.suspensions(ctx, s.flags.cluster)
 		}
 		if err == nil {
-			now.restores, err = d.pendingRestores(ctx)
+			now.restores, err = d.PendingRestores(ctx)
 		}
 		if err == nil {
 			now.verdicts, err = d.verdicts(ctx, s.flags.cluster)

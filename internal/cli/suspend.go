@@ -28,7 +28,7 @@ they nor a commit lift it. ` + "`provision status`" + ` shows it.` + exitOfState
 				return err
 			}
 			return s.withDaemon(cmd.Context(), s.needToSuspend(), func(ctx context.Context, d client) error {
-				suspension, err := d.suspender().Suspend(ctx, a.flags.cluster, reason)
+				suspension, err := d.Suspend(ctx, a.flags.cluster, reason)
 				switch {
 				case err != nil:
 					return err
@@ -54,14 +54,9 @@ func (s *session) needToSuspend() need {
 	}}
 }
 
-// suspender returns the daemon with the methods that the released daemon.Client lacks.
-func (d client) suspender() web.Suspender {
-	return d.Client.(web.Suspender) //nolint:forcetypeassert // package daemon asserts it for both kinds of client
-}
-
 // suspensions returns those of a cluster, or of all. An older daemon has none.
 func (d client) suspensions(ctx context.Context, cluster string) ([]web.Suspension, error) {
-	all, err := d.suspender().Suspensions(ctx)
+	all, err := d.Suspensions(ctx)
 	if errors.Is(err, web.ErrNotFound) {
 		return nil, nil
 	}

@@ -43,8 +43,8 @@ func (s *session) tellResult(result web.UpgradeInfo, done string) {
 func (s *session) abandonUpgrade(ctx context.Context, d client, r web.UpgradeRequest) (err error) {
 	var info web.UpgradeInfo
 	kind, _ := r.Kind()
-	if abandoner, able := d.Client.(web.KindAbandoner); able && !rollout.Of(kind).Versioned() { // `upgrade --abandon` ends every kind
-		info, err = abandoner.AbandonKind(ctx, s.flags.cluster, kind)
+	if !rollout.Of(kind).Versioned() { // `upgrade --abandon` ends every kind
+		info, err = d.AbandonKind(ctx, s.flags.cluster, kind)
 	} else {
 		info, err = d.AbandonUpgrade(ctx, s.flags.cluster)
 	}

@@ -12,14 +12,6 @@ import (
 
 const wipeDataDisksUsage = "also wipe all data disks, with the `method` fast or zeroes"
 
-// wiper is what both kinds of daemon have beside daemon.Client.
-type wiper interface {
-	web.Wiper
-	WaitWipe(ctx context.Context, id string) (web.WipeInfo, error)
-}
-
-var _, _ wiper = (*web.Client)(nil), (*daemon.Own)(nil)
-
 func wipeCommand(a *app) *cobra.Command {
 	var (
 		r      web.WipeRequest
@@ -88,15 +80,14 @@ func (a *app) wipe(ctx context.Context, r web.WipeRequest, kubeconfig string) er
 	}
 	n := need{duty: s.unlessDry(daemon.Works), read: read, kubeconfig: kubeconfig, inUse: exitRefused}
 	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
-		w, _ := d.Client.(wiper)
-		return s.runJob(ctx, d, &wipeJob{s: s, wiper: w, request: r})
+		return s.runJob(ctx, d, &wipeJob{s: s, wiper: d, request: r})
 	})
 }
 
 // wipeJob is the jobCommand of a wipe.
 type wipeJob struct {
 	s       *session
-	wiper   wiper
+	wiper   client
 	request web.WipeRequest
 	planned web.WipePlan
 	ended   web.WipeInfo

@@ -41,12 +41,8 @@ func (s *backupSchedules) of(name string) *backup.Schedule { return s.current()[
 // scheduleBackups runs a schedule for each cluster of the site until the leadership ends. A suspension does not stop it,
 // because a snapshot changes no node.
 func (d *Daemon) scheduleBackups(l *leading) error {
-	host, able := d.opts.Host.(backupHost)
-	if !able || d.own {
-		return nil
-	}
-	config := host.BackupConfig()
-	if !config.Enabled() {
+	config := d.host.BackupConfig()
+	if d.own || !config.Enabled() {
 		return nil
 	}
 	var running sync.WaitGroup

@@ -16,11 +16,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-var (
-	_ web.BackupKeeper  = (*Daemon)(nil)
-	_ web.SurvivorSaver = (*Own)(nil)
-)
-
 // backupHost is a Host that can back up etcd.
 type backupHost interface {
 	BackupConfig() cluster.BackupConfig
@@ -34,12 +29,8 @@ type fileVerifier interface {
 
 // withBackups calls use with the backups of a cluster of the newest inventory.
 func withBackups[T any](ctx context.Context, d *Daemon, name string, use func(*cluster.Backups, context.Context) (T, error)) (none T, _ error) {
-	host, able := d.opts.Host.(backupHost)
-	if !able {
-		return none, web.NotFound("this daemon keeps no etcd backups")
-	}
 	return withCluster(ctx, d, name, func(ctx context.Context, g source.Generation) (T, error) {
-		backups, err := host.Backups(ctx, name, g)
+		backups, err := d.host.Backups(ctx, name, g)
 		if err != nil {
 			return none, err
 		}
@@ -70,9 +61,9 @@ func (d *Daemon) Snapshots(ctx context.Context, name string) ([]web.Snapshot, er
 
 // VerifySnapshot implements web.BackupKeeper.
 func (d *Daemon) VerifySnapshot(ctx context.Context, name string, r web.VerifyRequest) (web.VerifiedSnapshot, error) {
-	if host, able := d.opts.Host.(fileVerifier); able && filepath.IsAbs(r.Name) {
+	if d.host.files != nil && filepath.IsAbs(r.Name) {
 		return withCluster(ctx, d, name, func(ctx context.Context, g source.Generation) (web.VerifiedSnapshot, error) {
-			return host.VerifySnapshotFile(ctx, name, g, r)
+			return d.host.files.VerifySnapshotFile(ctx, name, g, r)
 		})
 	}
 	return withBackups(ctx, d, name, func(b *cluster.Backups, ctx context.Context) (web.VerifiedSnapshot, error) { return b.Verify(ctx, r) })

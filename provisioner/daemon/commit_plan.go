@@ -26,16 +26,15 @@ type commitPlanner interface {
 func (d *Daemon) PlanCommit(ctx context.Context, cluster, commit string) (plan web.CommitPlan, err error) {
 	d.mu.Lock()
 	settings := d.settings
-	src, fetches := d.src.(inspector)
+	src := d.remote
 	d.mu.Unlock()
-	planner, plans := d.opts.Host.(commitPlanner)
-	if !settings.PlanCommits || !plans {
+	if !settings.PlanCommits || d.host.commits == nil {
 		return plan, web.Invalid(errors.New("this daemon does not plan unmerged commits"), "set serve.git.planCommits in its settings, and restart it")
 	}
 	if _, err := d.leader(); err != nil {
 		return plan, err
 	}
-	if !fetches {
+	if src == nil {
 		return plan, web.NotFound("this daemon's inventory is not from a git remote")
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitPlanTimeout)
@@ -44,7 +43,7 @@ func (d *Daemon) PlanCommit(ctx context.Context, cluster, commit string) (plan w
 		_, g := d.current()
 		defer g.Pin()()
 		d.opts.Log.InfoContext(ctx, "planning an unmerged commit", "cluster", cluster, "commit", p.Hash)
-		plan, err = planner.PlanCommit(ctx, cluster, g, p)
+		plan, err = d.host.commits.PlanCommit(ctx, cluster, g, p)
 		return err
 	})
 	if refusal, refused := errors.AsType[*source.Refusal](err); refused && refusal.Reason == source.Unreachable {

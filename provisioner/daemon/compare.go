@@ -39,17 +39,13 @@ func (d *Daemon) differenceThen(ctx context.Context, g source.Generation, r web.
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	u, err := d.opts.Host.Upgrade(ctx, r, g, l.controller, d.published)
+	u, err := d.newUpgrade(ctx, l, r, g)
 	if err != nil {
 		return upgrade.Plan{}, err
 	}
-	c, able := u.(comparer)
-	if !able {
-		return u.Plan(ctx)
-	}
-	plan, err := c.Compare(ctx)
-	if finder, able := u.(unmanagedFinder); able && len(plan.Nodes) > 0 {
-		then(ctx, finder)
+	plan, err := u.Compare(ctx)
+	if len(plan.Nodes) > 0 {
+		then(ctx, u)
 	}
 	return plan, err
 }

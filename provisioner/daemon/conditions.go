@@ -13,11 +13,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-var (
-	_ web.ConditionReader = (*web.Client)(nil)
-	_ web.ConditionReader = (*Own)(nil)
-)
-
 // Conditions implements web.ConditionReader.
 func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Condition, error) {
 	var names []string

@@ -26,8 +26,7 @@ const parallelRenewals = 16
 // renewControllerLeases records in each cluster with a node of the site that this state manages it, until the leadership ends.
 // The Leases are never released, so that they also protect the clusters during a restart.
 func (d *Daemon) renewControllerLeases(l *leading) error {
-	host, able := d.opts.Host.(leaseHost)
-	if !able || d.own {
+	if d.host.leases == nil || d.own {
 		return nil
 	}
 	renewers := map[string]*leaseRenewer{}
@@ -36,7 +35,7 @@ func (d *Daemon) renewControllerLeases(l *leading) error {
 		next := map[string]*leaseRenewer{}
 		for _, n := range g.Tree.Nodes {
 			if !d.ofAnotherSite(n) && next[n.Cluster] == nil {
-				next[n.Cluster] = cmp.Or(renewers[n.Cluster], &leaseRenewer{d: d, host: host, cluster: n.Cluster})
+				next[n.Cluster] = cmp.Or(renewers[n.Cluster], &leaseRenewer{d: d, host: d.host.leases, cluster: n.Cluster})
 			}
 		}
 		renewers = next

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/install"
@@ -101,8 +102,11 @@ const (
 // Daemon is one controller process. It is safe for concurrent use.
 type Daemon struct {
 	opts Options
+	host wholeHost
 	src  Source
-	own  bool // it belongs to a single command: see Own
+	// remote is src if that can fetch unmerged commits, and otherwise nil.
+	remote inspector
+	own    bool // it belongs to a single command: see Own
 	// onlyPlans means that it belongs to a command that starts nothing.
 	onlyPlans bool
 
@@ -149,7 +153,7 @@ func New(o Options) (*Daemon, error) {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	return &Daemon{
-		opts: o, settings: o.Settings, standby: "has just been started",
+		opts: o, host: adaptHost(o.Host), settings: o.Settings, standby: "has just been started",
 		jobs: map[string]*job{}, requested: map[string]*requestedUpgrade{},
 		planning: map[*install.Looking]string{}, backoffs: backoffs{}, changes: map[string]int{}, comparisons: map[string]web.Comparison{},
 		differing: map[string][]stopped{}, cleaning: make(chan struct{}, 1), blockedSince: map[string]map[string]time.Time{},
@@ -168,6 +172,7 @@ func (d *Daemon) Run(ctx context.Context, src Source) error {
 	}
 	d.mu.Lock()
 	d.src, d.generation = src, first
+	d.remote = adapt.Or[inspector](src, nil)
 	d.mu.Unlock()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return src.Run(ctx) })
@@ -215,7 +220,7 @@ func (d *Daemon) follow(l *leading, g source.Generation) {
 func (d *Daemon) renewInventory(l *leading) {
 	l.renewing.Lock()
 	defer l.renewing.Unlock()
-	l.controller.SetInventory(d.opts.Host.Inventory(d.newestGeneration()))
+	l.controller.SetInventory(d.host.Inventory(d.newestGeneration()))
 }
 
 // Refuse does nothing, because the source has logged why it refused the generation.

@@ -10,8 +10,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-var _ web.JobManager = (*Daemon)(nil)
-
 // Jobs implements web.JobManager.
 func (d *Daemon) Jobs(_ context.Context, cluster string) ([]web.Job, error) {
 	d.mu.Lock()

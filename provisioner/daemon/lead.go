@@ -192,11 +192,11 @@ func (d *Daemon) resign(ctx context.Context, leadership *store.Leadership) {
 // setUp makes the controller and the boot services for the current inventory, and listens.
 func (d *Daemon) setUp(ctx context.Context) (*leading, error) {
 	settings, g := d.current()
-	controller, err := d.opts.Host.Controller(d.opts.Host.Inventory(g), d.published)
+	controller, err := d.host.Controller(d.host.Inventory(g), d.published)
 	if err != nil {
 		return nil, err
 	}
-	services, err := d.opts.Host.Services(controller, g)
+	services, err := d.host.Services(controller, g)
 	if err != nil {
 		return nil, err
 	}

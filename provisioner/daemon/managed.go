@@ -31,17 +31,16 @@ type leaseLookup struct {
 // lookUpControllers starts to read the Leases of a cluster, once for a command. It returns nil if they do not matter. They never
 // do to a serving daemon, which is a controller itself.
 func (d *Daemon) lookUpControllers(cluster string) *leaseLookup {
-	host, able := d.opts.Host.(leaseHost)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !able || d.lookups == nil || d.leading == nil || d.lookups[cluster] != nil {
+	if d.host.leases == nil || d.lookups == nil || d.leading == nil || d.lookups[cluster] != nil {
 		return d.lookups[cluster]
 	}
 	lookup, ctx, g := &leaseLookup{done: make(chan struct{})}, d.leading.ctx, d.generation
 	d.lookups[cluster] = lookup
 	d.leading.jobs.Go(func() {
 		defer close(lookup.done)
-		api, err := host.ControllerLeases(ctx, cluster, g)
+		api, err := d.host.leases.ControllerLeases(ctx, cluster, g)
 		if err == nil {
 			ctx, cancel := context.WithTimeout(ctx, controllers.Timeout)
 			defer cancel()

@@ -7,8 +7,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-var _ web.PartsReader = (*Daemon)(nil)
-
 // Hardware asks the BMC of a node for the parts of its machine.
 func (d *Daemon) Hardware(ctx context.Context, cluster, node string) (bmc.Parts, error) {
 	l, err := d.leader()

@@ -10,8 +10,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-var _ web.PendingKeeper = (*Daemon)(nil)
-
 // PendingKeys implements web.PendingKeeper.
 func (d *Daemon) PendingKeys(context.Context) (pending.Book, error) {
 	return pending.Load(d.opts.Store)

@@ -34,8 +34,7 @@ type sweep struct {
 
 // probeNodes sweeps at each interval, and sooner after a job or a change of the inventory, until the leadership ends.
 func (d *Daemon) probeNodes(l *leading) error {
-	host, able := d.opts.Host.(probeHost)
-	if !able || d.own {
+	if d.host.probes == nil || d.own {
 		return nil
 	}
 	select {
@@ -71,7 +70,7 @@ func (d *Daemon) probeNodes(l *leading) error {
 				_, err := d.registry(g).NoteEtcd(name)
 				return err
 			}
-			p.Follow(g.Tree.Nodes, func() probe.Sources { return host.ProbeSources(g) })
+			p.Follow(g.Tree.Nodes, func() probe.Sources { return d.host.probes.ProbeSources(g) })
 		}
 		last, seen = time.Now(), now
 		problem := fault.Text(surviving(func() error { return p.Sweep(l.ctx, interval) }))

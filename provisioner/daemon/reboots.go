@@ -30,12 +30,10 @@ type rebootCount struct {
 // approvalKeeper is an Upgrade that can continue without approving what its plan adds.
 type approvalKeeper interface{ KeepApproval() }
 
-var _ approvalKeeper = (*cluster.Upgrade)(nil)
-
 var errRebootBudget = errors.New("budgets.rebootsPerDay")
 
 // budgetReboots returns an error if an automatic plan would take a machine beyond its budget of reboots (I7).
-func (d *Daemon) budgetReboots(u Upgrade, plan upgrade.Plan) (rebootCount, error) {
+func (d *Daemon) budgetReboots(u approvalKeeper, plan upgrade.Plan) (rebootCount, error) {
 	_, g := d.current()
 	members, err := d.members(g, plan.Cluster)
 	if err != nil {
@@ -50,9 +48,7 @@ func (d *Daemon) budgetReboots(u Upgrade, plan upgrade.Plan) (rebootCount, error
 		return count, err
 	}
 	// It must not leave a node or a hook half done. What it has begun with was within the budget, but a newer config is not.
-	if keeper, able := u.(approvalKeeper); able {
-		keeper.KeepApproval()
-	}
+	u.KeepApproval()
 	return count, nil
 }
 

@@ -30,7 +30,7 @@ func (d *Daemon) newRemoval(ctx context.Context, r web.RemovalRequest, by string
 	if _, err := d.leader(); err != nil {
 		return nil, err
 	}
-	removal, err := d.opts.Host.Removal(ctx, r, by, d.pinned(ctx), d.published)
+	removal, err := d.host.Removal(ctx, r, by, d.pinned(ctx), d.published)
 	if err != nil {
 		return nil, err
 	}
@@ -122,11 +122,8 @@ type hookEnder interface {
 func (d *Daemon) endRemovalHooks(l *leading, name string) error {
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
-	u, _ := d.opts.Host.Upgrade(ctx, web.UpgradeRequest{Cluster: name}, d.pinned(ctx), l.controller, d.published) // the comparison reports an error
-	if ender, able := u.(hookEnder); able {
-		return ender.EndRemovalHooks(ctx)
-	}
-	return nil
+	u, _ := d.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: name}, d.pinned(ctx)) // the comparison reports an error
+	return u.EndRemovalHooks(ctx)
 }
 
 // endRemovals ends the holds of the removed nodes that a generation has set to install: false, or has deleted.

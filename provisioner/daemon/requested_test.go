@@ -157,7 +157,7 @@ func newUpgrading(t *testing.T, state *store.Store, run func(context.Context) er
 	t.Helper()
 	h := &upgrading{fakeHost: &fakeHost{state: state}, run: run, talos: map[string]string{}}
 	d := newDaemon(t, h.fakeHost)
-	d.opts.Host = h
+	d.host = adaptHost(h)
 	d.settings.AutoUpgrade = true
 	return h, d
 }
@@ -232,7 +232,7 @@ func TestACommitDuringAComparisonDoesNotChangeTheOrderOfUpgrades(t *testing.T) {
 	t.Parallel()
 	h, d := newUpgrading(t, openState(t), done)
 	h.kubernetes = "v1.35.0"
-	d.opts.Host = committing{h, sync.OnceFunc(func() { d.Apply(withKubernetes(versions("g2", "v1.14.1"), "v1.36.3")) })}
+	d.host = adaptHost(committing{h, sync.OnceFunc(func() { d.Apply(withKubernetes(versions("g2", "v1.14.1"), "v1.36.3")) })})
 	start(t, d, withKubernetes(versions("g1", "v1.13.9"), "v1.35.0"))
 	until(t, "both upgrades", func() bool { return strings.Contains(h.executed(), ";") && ended(d)() })
 	if got, want := h.executed(), "demo[] continue=false; demo[] continue=false kubernetes"; got != want {

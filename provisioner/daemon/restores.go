@@ -16,8 +16,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-var _ web.Restorer = (*Own)(nil)
-
 // restoreHost is a Host that can restore etcd.
 type restoreHost interface {
 	Restore(ctx context.Context, r web.RestoreRequest, by string, g source.Generation, publish func(store.Event)) (*cluster.Restore, error)
@@ -36,11 +34,7 @@ func (d *Daemon) newRestore(ctx context.Context, r web.RestoreRequest, by string
 	if _, err := d.leader(); err != nil {
 		return nil, err
 	}
-	host, able := d.opts.Host.(restoreHost)
-	if !able {
-		return nil, web.Unavailable(errors.New("this daemon cannot restore etcd"), "")
-	}
-	work, err := host.Restore(ctx, r, by, d.pinned(ctx), d.published)
+	work, err := d.host.Restore(ctx, r, by, d.pinned(ctx), d.published)
 	if err != nil {
 		return nil, err
 	}

@@ -16,11 +16,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-var (
-	_ web.Resumer = (*web.Client)(nil)
-	_ web.Resumer = (*Own)(nil)
-)
-
 // noteStart stores the request of a rollout for `provision resume`.
 func (o *rolloutOp) noteStart() error {
 	described, g := o.describePlan(), o.d.newestGeneration()

@@ -18,7 +18,7 @@ import (
 type rolloutOp struct {
 	d       *Daemon
 	by      string
-	upgrade Upgrade
+	upgrade wholeUpgrade
 	request web.UpgradeRequest
 	// generation is the ID of the inventory that it is planned with.
 	generation string
@@ -38,12 +38,12 @@ func (d *Daemon) newRollout(ctx context.Context, r web.UpgradeRequest, by string
 		return nil, err
 	}
 	g := d.pinned(ctx)
-	u, err := d.opts.Host.Upgrade(ctx, r, g, l.controller, d.published)
+	u, err := d.newUpgrade(ctx, l, r, g)
 	if err != nil {
 		return nil, err
 	}
-	if f, ok := u.(follower); ok && !d.own { // a command has one generation, so its upgrade reads the folder
-		f.Follow(d.newestGeneration, automatic)
+	if !d.own { // a command has one generation, so its upgrade reads the folder
+		u.Follow(d.newestGeneration, automatic)
 	}
 	r.Digest = ""
 	return &rolloutOp{d: d, by: by, upgrade: u, request: r, generation: g.ID, automatic: automatic}, nil

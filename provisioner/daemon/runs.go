@@ -67,7 +67,7 @@ func (o *installOp) Run(ctx context.Context) error {
 func (o *installOp) execute(ctx context.Context) (err error) {
 	d := o.d
 	d.pace.Forget(o.plan.Cluster) // an interruption is no part of the time that a machine needs
-	if err := d.opts.Host.Prepare(ctx, o.plan); err != nil {
+	if err := d.host.Prepare(ctx, o.plan); err != nil {
 		return err
 	}
 	if err := d.opts.Store.SetMarks(o.marks); err != nil {
@@ -137,7 +137,7 @@ func (o *installOp) newJob(ctx context.Context) *job {
 // now, nothing is started, and the error has the new plan.
 func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, error) {
 	if plan, shown := d.findPlan(r.Digest); shown && d.own { // a command shows the progress of its downloads before it shows the run
-		if err := cmp.Or(d.opts.Host.Prepare(ctx, plan), ctx.Err()); err != nil {
+		if err := cmp.Or(d.host.Prepare(ctx, plan), ctx.Err()); err != nil {
 			return web.RunInfo{}, err
 		}
 	}

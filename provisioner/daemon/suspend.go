@@ -15,11 +15,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-var (
-	_ web.Suspender = (*web.Client)(nil)
-	_ web.Suspender = (*Own)(nil)
-)
-
 // Suspensions implements web.Suspender.
 func (d *Daemon) Suspensions(context.Context) ([]web.Suspension, error) { return d.suspensions() }
 

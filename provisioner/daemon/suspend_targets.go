@@ -76,13 +76,9 @@ func (d *Daemon) targetOf(g source.Generation, n inventory.Node, kind rollout.Ki
 	}
 	// A config may contain the names of its node, and a rename is no correction of a patch.
 	target := store.StoppedTarget{Basis: digestOf(n.ID()), Digest: unknownTarget, Values: strings.Join(values, " ")}
-	host, able := d.opts.Host.(configReader)
-	if !able {
-		return target
-	}
-	fingerprint, err := host.Fingerprint(g, n)
+	fingerprint, err := d.host.Fingerprint(g, n)
 	if err == nil && len(values) > 0 {
-		values, err = host.AskedValues(g, n, values)
+		values, err = d.host.AskedValues(g, n, values)
 	}
 	if err == nil {
 		target.Digest, target.Values = digestOf(fingerprint), strings.Join(values, " ")

@@ -72,7 +72,7 @@ func newSite(t *testing.T, state *store.Store, g source.Generation, run func(con
 func (s *site) restart(g source.Generation) {
 	s.kill()
 	s.Daemon = newDaemon(s.t, s.h.fakeHost)
-	s.opts.Host, s.settings.AutoUpgrade = s.h, true
+	s.host, s.settings.AutoUpgrade = adaptHost(s.h), true
 	s.kill = start(s.t, s.Daemon, g)
 }
 
@@ -244,7 +244,7 @@ func TestI19AFailedRemovalSuspendsItsCluster(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h, d := newUpgrading(t, openState(t), done)
-		d.opts.Host = failingRemoval{h}
+		d.host = adaptHost(failingRemoval{h})
 		s := &site{t, d, h, start(t, d, versions("g1", good))}
 		_, err := d.StartRemoval(t.Context(), web.RemovalRequest{Cluster: "demo", Node: "node-1"})
 		must(t, err)

@@ -134,7 +134,7 @@ func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.Upgrad
 	if active {
 		return web.UpgradeInfo{}, j.busy()
 	}
-	u, err := d.opts.Host.Upgrade(ctx, web.UpgradeRequest{Cluster: cluster}, d.pinned(ctx), l.controller, d.published)
+	u, err := d.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: cluster}, d.pinned(ctx))
 	if err != nil {
 		return web.UpgradeInfo{}, err
 	}

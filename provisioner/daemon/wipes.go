@@ -14,8 +14,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-var _ web.Wiper = (*Own)(nil)
-
 // wipeHost is a Host that can wipe data disks.
 type wipeHost interface {
 	Wipe(ctx context.Context, r web.WipeRequest, g source.Generation, publish func(store.Event)) (*cluster.Wipe, error)
@@ -34,11 +32,7 @@ func (d *Daemon) newWipe(ctx context.Context, r web.WipeRequest, by string) (*wi
 	if _, err := d.leader(); err != nil {
 		return nil, err
 	}
-	host, able := d.opts.Host.(wipeHost)
-	if !able {
-		return nil, web.Unavailable(errors.New("this daemon cannot wipe disks"), "")
-	}
-	wipe, err := host.Wipe(ctx, r, d.pinned(ctx), d.published)
+	wipe, err := d.host.Wipe(ctx, r, d.pinned(ctx), d.published)
 	if err != nil {
 		return nil, err
 	}

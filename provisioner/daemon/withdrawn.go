@@ -12,7 +12,6 @@ import (
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -90,8 +89,6 @@ type withdrawer interface {
 	Uncordon(ctx context.Context, all bool) (upgrade.Result, error)
 }
 
-var _ withdrawer = (*cluster.Upgrade)(nil)
-
 // errCleanup is wrapped by a failure to end a withdrawn rollout, which is retried soon.
 var errCleanup = errors.New("the inventory no longer asks for the last rollout")
 
@@ -167,9 +164,8 @@ func (d *Daemon) withdrawerOf(ctx context.Context, g source.Generation, run stor
 	if err != nil {
 		return nil, err
 	}
-	u, err := d.opts.Host.Upgrade(ctx, web.UpgradeRequest{Cluster: run.Cluster, Config: run.Software == upgrade.SoftwareConfig}, g, l.controller, d.published)
-	w, _ := u.(withdrawer)
-	return w, err
+	u, err := d.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: run.Cluster, Config: run.Software == upgrade.SoftwareConfig}, g)
+	return u.withdrawer, err
 }
 
 // withdraw returns the title of the rollout. Its entry in the history stays as it is.

@@ -65,13 +65,10 @@ func (s *Server) stopUpgrade(c *call) error {
 }
 
 func (s *Server) abandonUpgrade(c *call) (info UpgradeInfo, err error) {
-	switch abandoner, able := s.control.(KindAbandoner); {
-	case !c.URL.Query().Has("kind"):
+	if c.URL.Query().Has("kind") {
+		info, err = s.control.AbandonKind(c.Context(), c.PathValue("cluster"), c.URL.Query().Get("kind"))
+	} else {
 		info, err = s.control.AbandonUpgrade(c.Context(), c.PathValue("cluster"))
-	case able:
-		info, err = abandoner.AbandonKind(c.Context(), c.PathValue("cluster"), c.URL.Query().Get("kind"))
-	default:
-		err = NotFound("this daemon cannot abandon a rollout by its kind")
 	}
 	info.Nodes = orEmpty(info.Nodes)
 	return info, err

@@ -114,16 +114,16 @@ var (
 func backupRoutes() []route {
 	const snapshots = Prefix + "/clusters/{cluster}/snapshots"
 	return []route{{
-		method: "GET", path: Prefix + "/etcd-backups", role: roleRead, handler: returns((*Server).backupStatuses),
+		method: "GET", path: Prefix + "/etcd-backups", role: roleRead, handler: reads(controller.BackupStatuses),
 		id: "etcdBackups", summary: "The age of each cluster's latest etcd snapshot, and whether its backups fail.", result: "The status by cluster.",
 	}, {
-		method: "GET", path: snapshots, role: roleRead, handler: returns((*Server).snapshots), slow: true,
+		method: "GET", path: snapshots, role: roleRead, handler: onCluster(controller.Snapshots), slow: true,
 		id: "snapshots", summary: "The stored etcd snapshots of a cluster.", result: "The snapshots, newest first.",
 	}, {
-		method: "POST", path: snapshots, role: roleAdmin, handler: returns((*Server).takeSnapshot), slow: true, status: http.StatusCreated,
+		method: "POST", path: snapshots, role: roleAdmin, handler: onCluster(controller.TakeSnapshot), slow: true, status: http.StatusCreated,
 		id: "takeSnapshot", summary: "Take and store an etcd snapshot, then apply retention.", result: "The stored snapshot.",
 	}, {
-		method: "POST", path: snapshots + "/without-quorum", role: roleAdmin, handler: returns((*Server).takeSnapshotWithoutQuorum), slow: true, status: http.StatusCreated,
+		method: "POST", path: snapshots + "/without-quorum", role: roleAdmin, handler: onCluster(controller.TakeSnapshotWithoutQuorum), slow: true, status: http.StatusCreated,
 		id: "takeSnapshotWithoutQuorum", summary: "Take a snapshot also from a member without a quorum, if that is ahead of the latest snapshot.", result: "The stored snapshot.",
 	}, {
 		method: "POST", path: snapshots + "/verify", role: roleAdmin, handler: accepts((*Server).verifySnapshot), slow: true,
@@ -132,44 +132,8 @@ func backupRoutes() []route {
 	}}
 }
 
-// withBackups answers a call about the cluster in its path.
-func withBackups[T any](s *Server, c *call, ask func(BackupKeeper, context.Context, string) (T, error)) (T, error) {
-	keeper, able := s.control.(BackupKeeper)
-	if !able {
-		return *new(T), NotFound("this daemon keeps no etcd backups")
-	}
-	return ask(keeper, c.Context(), c.PathValue("cluster"))
-}
-
-func (s *Server) backupStatuses(c *call) ([]BackupStatus, error) {
-	keeper, able := s.control.(BackupKeeper)
-	if !able {
-		return []BackupStatus{}, nil
-	}
-	all, err := keeper.BackupStatuses(c.Context())
-	return orEmpty(all), err
-}
-
-func (s *Server) snapshots(c *call) ([]Snapshot, error) {
-	return withBackups(s, c, BackupKeeper.Snapshots)
-}
-
-func (s *Server) takeSnapshot(c *call) (TakenSnapshot, error) {
-	return withBackups(s, c, BackupKeeper.TakeSnapshot)
-}
-
-func (s *Server) takeSnapshotWithoutQuorum(c *call) (TakenSnapshot, error) {
-	saver, able := s.control.(SurvivorSaver)
-	if !able {
-		return TakenSnapshot{}, NotFound("this daemon keeps no etcd backups")
-	}
-	return saver.TakeSnapshotWithoutQuorum(c.Context(), c.PathValue("cluster"))
-}
-
 func (s *Server) verifySnapshot(c *call, r VerifyRequest) (VerifiedSnapshot, error) {
-	return withBackups(s, c, func(k BackupKeeper, ctx context.Context, cluster string) (VerifiedSnapshot, error) {
-		return k.VerifySnapshot(ctx, cluster, r)
-	})
+	return s.control.VerifySnapshot(c.Context(), c.PathValue("cluster"), r)
 }
 
 func snapshotsPath(cluster string) string {

@@ -98,13 +98,6 @@ type ClusterHealthReader interface {
 	ClusterHealths(ctx context.Context, cluster string) ([]ClusterHealth, error)
 }
 
-func clusterHealthsOf(c Controller, ctx context.Context, cluster string) ([]ClusterHealth, error) { //nolint:revive // the order of a method expression
-	if reader, able := c.(ClusterHealthReader); able {
-		return reader.ClusterHealths(ctx, cluster)
-	}
-	return nil, nil
-}
-
 // ClusterHealths implements ClusterHealthReader.
 func (c *Client) ClusterHealths(ctx context.Context, cluster string) ([]ClusterHealth, error) {
 	return get[[]ClusterHealth](ctx, c, "/cluster-health", ofCluster(cluster))

@@ -27,11 +27,7 @@ type commitPlanner interface {
 }
 
 func (s *Server) planCommit(c *call) (CommitPlan, error) {
-	planner, able := s.control.(commitPlanner)
-	if !able {
-		return CommitPlan{}, NotFound("this daemon does not plan commits")
-	}
-	plan, err := planner.PlanCommit(c.Context(), c.PathValue("cluster"), c.URL.Query().Get("commit"))
+	plan, err := s.control.PlanCommit(c.Context(), c.PathValue("cluster"), c.URL.Query().Get("commit"))
 	plan.Rollouts = orEmpty(plan.Rollouts)
 	return plan, err
 }

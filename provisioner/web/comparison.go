@@ -124,21 +124,8 @@ type comparisonKeeper interface {
 	Comparisons(ctx context.Context) ([]Comparison, error)
 }
 
-func (s *Server) comparisons(c *call) ([]Comparison, error) {
-	keeper, able := s.control.(comparisonKeeper)
-	if !able {
-		return []Comparison{}, nil
-	}
-	all, err := keeper.Comparisons(c.Context())
-	return orEmpty(all), err
-}
-
 func (s *Server) compare(c *call) (Comparison, error) {
-	comparer, able := s.control.(Comparer)
-	if !able {
-		return Comparison{}, NotFound("this daemon does not compare clusters with the inventory")
-	}
-	comparison, err := comparer.Compare(c.Context(), c.PathValue("cluster"))
+	comparison, err := s.control.Compare(c.Context(), c.PathValue("cluster"))
 	comparison.Rollouts = orEmpty(comparison.Rollouts)
 	return comparison, err
 }
@@ -156,14 +143,6 @@ func (c *Client) Comparisons(ctx context.Context) ([]Comparison, error) {
 // PendingKeeper is a Controller or a client that reads the state's record of the config keys that may be pending.
 type PendingKeeper interface {
 	PendingKeys(ctx context.Context) (pending.Book, error)
-}
-
-func (s *Server) pendingKeys(c *call) (pending.Book, error) {
-	keeper, able := s.control.(PendingKeeper)
-	if !able {
-		return pending.Book{}, nil
-	}
-	return keeper.PendingKeys(c.Context())
 }
 
 // PendingKeys implements PendingKeeper.

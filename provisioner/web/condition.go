@@ -129,13 +129,6 @@ type ConditionReader interface {
 	Conditions(ctx context.Context, cluster string) ([]Condition, error)
 }
 
-func conditionsOf(c Controller, ctx context.Context, cluster string) ([]Condition, error) { //nolint:revive // the order of a method expression
-	if reader, able := c.(ConditionReader); able {
-		return reader.Conditions(ctx, cluster)
-	}
-	return nil, nil
-}
-
 // Conditions implements ConditionReader. Of an older daemon, it returns only the suspensions.
 func (c *Client) Conditions(ctx context.Context, cluster string) ([]Condition, error) {
 	all, err := get[[]Condition](ctx, c, "/conditions", ofCluster(cluster))

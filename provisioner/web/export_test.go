@@ -60,3 +60,5 @@ func Codes() []Code {
 
 // OpenStreams is how many streams are open.
 func (s *Server) OpenStreams() int { return len(s.streams) }
+
+type WholeController = controller

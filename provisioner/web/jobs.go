@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -46,12 +47,7 @@ type RunController interface {
 }
 
 // JobsOf returns c if it is a JobManager, and otherwise its ReleasedJobs.
-func JobsOf(c RunController) JobManager {
-	if manager, able := c.(JobManager); able {
-		return manager
-	}
-	return ReleasedJobs{c}
-}
+func JobsOf(c RunController) JobManager { return adapt.Or[JobManager](c, ReleasedJobs{c}) }
 
 // ReleasedJobs is a JobManager for a controller without one. Only installations and rollouts count as active.
 type ReleasedJobs struct{ Controller RunController }
@@ -109,10 +105,6 @@ func (r ReleasedJobs) StopJob(ctx context.Context, id string) error {
 	}
 }
 
-func (s *Server) jobs(c *call) ([]Job, error) {
-	return JobsOf(s.control).Jobs(c.Context(), c.URL.Query().Get("cluster"))
-}
-
 func (s *Server) stopJob(c *call) error {
-	return JobsOf(s.control).StopJob(c.Context(), c.PathValue("id"))
+	return s.control.StopJob(c.Context(), c.PathValue("id"))
 }

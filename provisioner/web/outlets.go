@@ -7,14 +7,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
-func (s *Server) outlets(c *call) ([]store.Outlet, error) {
-	keeper, able := s.control.(interface {
-		Outlets(ctx context.Context) ([]store.Outlet, error)
-	})
-	if !able {
-		return []store.Outlet{}, nil
-	}
-	return keeper.Outlets(c.Context())
+type outletKeeper interface {
+	Outlets(ctx context.Context) ([]store.Outlet, error)
 }
 
 // Outlets returns what is known about the outlets of power drivers. An older daemon knows none.

@@ -2,13 +2,13 @@ package web
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/dustin/go-humanize"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/util/adapt"
 )
 
 // PartsReader is a Controller or a client that can ask the BMC of a node for the parts of its machine.
@@ -20,15 +20,11 @@ var _ PartsReader = (*Client)(nil)
 
 // ReadParts returns ErrUnavailable unless from is a PartsReader.
 func ReadParts(ctx context.Context, from any, cluster, node string) (bmc.Parts, error) {
-	reader, can := from.(PartsReader)
-	if !can {
-		return bmc.Parts{}, Unavailable(errors.New("this controller does not query BMCs for hardware"), "use the daemon of the node's site")
-	}
-	return reader.Hardware(ctx, cluster, node)
+	return adapt.Or[PartsReader](from, absent{}).Hardware(ctx, cluster, node)
 }
 
 func (s *Server) hardware(c *call) (bmc.Parts, error) {
-	return ReadParts(c.Context(), s.control, c.PathValue("cluster"), c.PathValue("node"))
+	return s.control.Hardware(c.Context(), c.PathValue("cluster"), c.PathValue("node"))
 }
 
 // PartsTables returns what a BMC has shown, as the terminal and the dashboard show it.

@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"errors"
 	"net/url"
 	"time"
 )
@@ -117,46 +116,10 @@ type RestoreInfo struct {
 	Recovering string   `json:"recovering,omitempty"`
 }
 
-// restoring returns the controller as a Restorer.
-func restoring(c Controller) (Restorer, error) {
-	if r, can := c.(Restorer); can {
-		return r, nil
-	}
-	return nil, Unavailable(errors.New("this controller cannot restore etcd"), "use the daemon of the cluster's site")
-}
-
-func (s *Server) planRestore(c *call, r RestoreRequest) (RestorePlan, error) {
-	restorer, err := restoring(s.control)
-	if err != nil {
-		return RestorePlan{}, err
-	}
-	return restorer.PlanRestore(c.Context(), r)
-}
-
 func (s *Server) startRestore(c *call, r RestoreRequest) (RestoreInfo, error) {
-	restorer, err := restoring(s.control)
-	if err != nil {
-		return RestoreInfo{}, err
-	}
-	info, err := restorer.StartRestore(c.Context(), r)
+	info, err := s.control.StartRestore(c.Context(), r)
 	c.note("run", info.ID)
 	return info, err
-}
-
-func (s *Server) abandonRestore(c *call) (RestoreInfo, error) {
-	restorer, err := restoring(s.control)
-	if err != nil {
-		return RestoreInfo{}, err
-	}
-	return restorer.AbandonRestore(c.Context(), c.PathValue("cluster"))
-}
-
-func restores(c Controller, ctx context.Context) ([]RestoreInfo, error) { //nolint:revive // it has the form of a method
-	restorer, err := restoring(c)
-	if err != nil {
-		return nil, err
-	}
-	return restorer.Restores(ctx)
 }
 
 // restorePlanTimeout allows for the download of a large snapshot.

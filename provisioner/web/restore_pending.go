@@ -60,14 +60,8 @@ func (p PendingRestores) staleMembers() (members []record.StaleMember) {
 	return members
 }
 
-func (s *Server) pendingRestores(c *call) (PendingRestores, error) {
-	keeper, able := s.control.(interface {
-		PendingRestores(ctx context.Context) (PendingRestores, error)
-	})
-	if !able {
-		return PendingRestores{Unfinished: []UnfinishedRestore{}, Stale: []StaleMachine{}}, nil
-	}
-	return keeper.PendingRestores(c.Context())
+type restoreKeeper interface {
+	PendingRestores(ctx context.Context) (PendingRestores, error)
 }
 
 // PendingRestores returns what restores have left to do. An older daemon reports nothing, and has holds for stale machines.

@@ -34,22 +34,6 @@ type Resumer interface {
 	CleanUp(ctx context.Context, cluster string) (Cleanup, error)
 }
 
-func (s *Server) planResume(c *call) (Resumption, error) {
-	resumer, able := s.control.(Resumer)
-	if !able {
-		return Resumption{}, nil
-	}
-	return resumer.PlanResume(c.Context(), c.PathValue("cluster"))
-}
-
-func (s *Server) cleanUp(c *call) (Cleanup, error) {
-	resumer, able := s.control.(Resumer)
-	if !able {
-		return Cleanup{}, NotFound("this daemon cannot clean up after rollouts")
-	}
-	return resumer.CleanUp(c.Context(), c.PathValue("cluster"))
-}
-
 // PlanResume implements Resumer.
 func (c *Client) PlanResume(ctx context.Context, cluster string) (Resumption, error) {
 	return get[Resumption](ctx, c, "/clusters/"+url.PathEscape(cluster)+"/resumption", nil)

@@ -19,7 +19,7 @@ import (
 // Server serves the API. Call New, Listen and Run, in this order. To give up after Listen, call
 // Close instead of Run.
 type Server struct {
-	control     Controller
+	control     controller
 	opts        Options
 	http        *http.Server
 	loopback    bool // TCP is served on loopback
@@ -53,7 +53,7 @@ func New(c Controller, o Options) (*Server, error) {
 		return nil, fmt.Errorf("set up the admin API: %w", err)
 	}
 	s := &Server{
-		control: c, opts: o, streams: make(chan struct{}, o.MaxStreams), lifetime: newLifetime(nil),
+		control: adaptController(c), opts: o, streams: make(chan struct{}, o.MaxStreams), lifetime: newLifetime(nil),
 		sessions: newSessions(o.SessionLife, o.SessionIdle), tickets: newTickets(), userNames: socketUsers(o.Socket),
 		logins: newLoginLimits(), guessLog: rate.Sometimes{Interval: time.Minute},
 	}

@@ -92,13 +92,6 @@ type StatusReader interface {
 	Statuses(ctx context.Context, cluster string) ([]NodeStatus, error)
 }
 
-func statusesOf(c Controller, ctx context.Context, cluster string) ([]NodeStatus, error) { //nolint:revive // the order of a method expression
-	if reader, able := c.(StatusReader); able {
-		return reader.Statuses(ctx, cluster)
-	}
-	return nil, nil
-}
-
 // Statuses implements StatusReader.
 func (c *Client) Statuses(ctx context.Context, cluster string) ([]NodeStatus, error) {
 	return get[[]NodeStatus](ctx, c, "/statuses", ofCluster(cluster))

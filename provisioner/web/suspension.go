@@ -76,32 +76,8 @@ type suspendRequest struct {
 
 func (r suspendRequest) check() error { return checkReason(r.Reason) }
 
-func errCannotSuspend() error { return NotFound("this daemon cannot suspend clusters") }
-
-func (s *Server) suspensions(c *call) ([]Suspension, error) {
-	suspender, able := s.control.(Suspender)
-	if !able {
-		return []Suspension{}, nil
-	}
-	all, err := suspender.Suspensions(c.Context())
-	return orEmpty(all), err
-}
-
 func (s *Server) suspend(c *call, r suspendRequest) (Suspension, error) {
-	suspender, able := s.control.(Suspender)
-	if !able {
-		return Suspension{}, errCannotSuspend()
-	}
-	return suspender.Suspend(c.Context(), c.PathValue("cluster"), strings.TrimSpace(r.Reason))
-}
-
-func (s *Server) resume(c *call) ([]Suspension, error) {
-	suspender, able := s.control.(Suspender)
-	if !able {
-		return nil, errCannotSuspend()
-	}
-	ended, err := suspender.Resume(c.Context(), c.PathValue("cluster"))
-	return orEmpty(ended), err
+	return s.control.Suspend(c.Context(), c.PathValue("cluster"), strings.TrimSpace(r.Reason))
 }
 
 // Suspensions implements Suspender.

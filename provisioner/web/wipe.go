@@ -90,10 +90,10 @@ type WipeInfo struct {
 
 func wipeRoutes() []route {
 	return []route{{
-		method: "GET", path: Prefix + "/wipes", role: roleRead, handler: reads(wipes),
+		method: "GET", path: Prefix + "/wipes", role: roleRead, handler: reads(controller.Wipes),
 		id: "wipes", summary: "The latest wipe of data disks that this daemon started in each cluster.", result: "The wipes by cluster.",
 	}, {
-		method: "POST", path: Prefix + "/wipes/plans", role: roleAdmin, handler: accepts((*Server).planWipe), slow: true,
+		method: "POST", path: Prefix + "/wipes/plans", role: roleAdmin, handler: plans(controller.PlanWipe), slow: true,
 		id: "planWipe", summary: "Show what a wipe of a node's data disks would destroy, and all problems. This changes nothing.", result: "The plan.",
 	}, {
 		method: "POST", path: Prefix + "/wipes", role: roleAdmin, handler: accepts((*Server).startWipe), status: http.StatusAccepted, slow: true,
@@ -101,38 +101,10 @@ func wipeRoutes() []route {
 	}}
 }
 
-// wiping returns the controller as a Wiper.
-func wiping(c Controller) (Wiper, error) {
-	if w, can := c.(Wiper); can {
-		return w, nil
-	}
-	return nil, Unavailable(errors.New("this controller cannot wipe disks"), "use the daemon of the cluster's site")
-}
-
-func (s *Server) planWipe(c *call, r WipeRequest) (WipePlan, error) {
-	wiper, err := wiping(s.control)
-	if err != nil {
-		return WipePlan{}, err
-	}
-	return wiper.PlanWipe(c.Context(), r)
-}
-
 func (s *Server) startWipe(c *call, r WipeRequest) (WipeInfo, error) {
-	wiper, err := wiping(s.control)
-	if err != nil {
-		return WipeInfo{}, err
-	}
-	info, err := wiper.StartWipe(c.Context(), r)
+	info, err := s.control.StartWipe(c.Context(), r)
 	c.note("run", info.ID)
 	return info, err
-}
-
-func wipes(c Controller, ctx context.Context) ([]WipeInfo, error) { //nolint:revive // it has the form of a method
-	wiper, err := wiping(c)
-	if err != nil {
-		return nil, err
-	}
-	return wiper.Wipes(ctx)
 }
 
 // PlanWipe implements Wiper.

@@ -12,51 +12,32 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Source is the part of a web.Controller that every one has. Read finds the other parts by their methods.
+// Source is the daemon, or the controller of a dashboard.
 type Source interface {
+	web.ClusterHealthReader
+	web.StatusReader
 	Inventory(ctx context.Context) (web.InventoryInfo, error)
 	Upgrades(ctx context.Context) ([]web.UpgradeInfo, error)
+	Jobs(ctx context.Context, cluster string) ([]web.Job, error)
+	Suspensions(ctx context.Context) ([]web.Suspension, error)
+	Comparisons(ctx context.Context) ([]web.Comparison, error)
+	BackupStatuses(ctx context.Context) ([]web.BackupStatus, error)
+	PendingRestores(ctx context.Context) (web.PendingRestores, error)
+	UnfinishedRotations(ctx context.Context) (map[string]*record.Rotation, error)
 }
-
-// optional calls a method that a source may lack.
-func optional[S, T any](src Source, errs *error, read func(S) (T, error)) (result T) {
-	if able, is := src.(S); is {
-		var err error
-		result, err = read(able)
-		*errs = errors.Join(*errs, err)
-	}
-	return result
-}
-
-type (
-	suspensionReader interface {
-		Suspensions(ctx context.Context) ([]web.Suspension, error)
-	}
-	comparisonReader interface {
-		Comparisons(ctx context.Context) ([]web.Comparison, error)
-	}
-	backupReader interface {
-		BackupStatuses(ctx context.Context) ([]web.BackupStatus, error)
-	}
-	restoreReader interface {
-		PendingRestores(ctx context.Context) (web.PendingRestores, error)
-	}
-	rotationReader interface {
-		UnfinishedRotations(ctx context.Context) (map[string]*record.Rotation, error)
-	}
-)
 
 // Read returns the conditions of some clusters. Without any names, it returns those that have a rollout, a suspension, a restore or a rotation.
 func Read(ctx context.Context, src Source, clusters []string, now time.Time) ([]web.Condition, error) {
 	inventory, _ := src.Inventory(ctx) // the daemon of a command has none
 	upgrades, err := src.Upgrades(ctx)
-	jobs := optional(src, &err, func(s web.JobManager) ([]web.Job, error) { return s.Jobs(ctx, "") })
-	suspended := optional(src, &err, func(s suspensionReader) ([]web.Suspension, error) { return s.Suspensions(ctx) })
-	comparisons := optional(src, &err, func(s comparisonReader) ([]web.Comparison, error) { return s.Comparisons(ctx) })
-	backups := optional(src, &err, func(s backupReader) ([]web.BackupStatus, error) { return s.BackupStatuses(ctx) })
-	restores := optional(src, &err, func(s restoreReader) (web.PendingRestores, error) { return s.PendingRestores(ctx) })
-	rotations := optional(src, &err, func(s rotationReader) (map[string]*record.Rotation, error) { return s.UnfinishedRotations(ctx) })
-	verdicts := optional(src, &err, func(s web.ClusterHealthReader) ([]web.ClusterHealth, error) { return s.ClusterHealths(ctx, "") })
+	jobs, errJobs := src.Jobs(ctx, "")
+	suspended, errSuspended := src.Suspensions(ctx)
+	comparisons, errComparisons := src.Comparisons(ctx)
+	backups, errBackups := src.BackupStatuses(ctx)
+	restores, errRestores := src.PendingRestores(ctx)
+	rotations, errRotations := src.UnfinishedRotations(ctx)
+	verdicts, errVerdicts := src.ClusterHealths(ctx, "")
+	err = errors.Join(err, errJobs, errSuspended, errComparisons, errBackups, errRestores, errRotations, errVerdicts)
 	if len(clusters) == 0 {
 		clusters = namedIn(upgrades, suspended, restores, rotations)
 	}
@@ -72,7 +53,9 @@ func Read(ctx context.Context, src Source, clusters []string, now time.Time) ([]
 			Health:      first(verdicts, func(h web.ClusterHealth) bool { return h.Cluster == name }),
 		}
 		if f.Health.Status == web.ClusterUnhealthy {
-			f.Nodes = optional(src, &err, func(s web.StatusReader) ([]web.NodeStatus, error) { return s.Statuses(ctx, name) })
+			var errNodes error
+			f.Nodes, errNodes = src.Statuses(ctx, name)
+			err = errors.Join(err, errNodes)
 		}
 		all = append(all, Of(f))
 	}

@@ -12,9 +12,9 @@ import (
 )
 
 // readConditions computes the conditions for a Controller that has none of its own.
-func readConditions(ctx context.Context, c Controller, clusters []string, now time.Time) ([]web.Condition, error) {
-	if reader, able := c.(web.ConditionReader); able {
-		return reader.Conditions(ctx, "")
+func readConditions(ctx context.Context, c controller, clusters []string, now time.Time) ([]web.Condition, error) {
+	if c.conditions != nil {
+		return c.conditions.Conditions(ctx, "")
 	}
 	return condition.Read(ctx, c, clusters, now)
 }

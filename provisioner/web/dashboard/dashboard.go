@@ -130,7 +130,7 @@ func New(o Options) (http.Handler, error) {
 		return nil, fmt.Errorf("read the dashboard templates: %w", err)
 	}
 	s := &site{
-		opts: o, templates: templates, snapshots: newSnapshotCache(o.Control, o.Now), hub: newHub(o.Control), viewers: make(chan struct{}, o.MaxViewers),
+		opts: o, templates: templates, snapshots: newSnapshotCache(adaptController(o.Control), o.Now), hub: newHub(o.Control), viewers: make(chan struct{}, o.MaxViewers),
 	}
 	s.mux = s.routes()
 	s.mux.Handle("GET /static/", files)

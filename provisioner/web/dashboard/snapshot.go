@@ -40,7 +40,7 @@ func (s *snapshot) comparison(cluster string) web.Comparison {
 
 // snapshotCache keeps the newest snapshot, so that many viewers cost no more than one.
 type snapshotCache struct {
-	control Controller
+	control controller
 	now     func() time.Time
 	lock    chan struct{} // protects the fields below; waiting for it can be interrupted
 	last    *snapshot
@@ -51,7 +51,7 @@ type snapshotCache struct {
 // freshness is how long a snapshot is used. A slow one is used for ten times as long as it took.
 const freshness = 400 * time.Millisecond
 
-func newSnapshotCache(c Controller, now func() time.Time) *snapshotCache {
+func newSnapshotCache(c controller, now func() time.Time) *snapshotCache {
 	return &snapshotCache{control: c, now: now, lock: make(chan struct{}, 1)}
 }
 
@@ -103,7 +103,7 @@ func (c *snapshotCache) forget() {
 	<-c.lock
 }
 
-func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, error) {
+func takeSnapshot(ctx context.Context, c controller, now time.Time) (*snapshot, error) {
 	s := &snapshot{time: now, health: c.Health(ctx)}
 	var (
 		fleet    []web.InventoryNode
@@ -119,31 +119,11 @@ func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, 
 		func() (err error) { s.unknown, err = c.Unknown(ctx); return err },
 		func() (err error) { s.runs, err = c.Runs(ctx); return err },
 		func() (err error) { s.upgrades, err = c.Upgrades(ctx); return err },
-		func() (err error) { s.jobs, err = web.JobsOf(c).Jobs(ctx, ""); return err },
-		func() (err error) {
-			if keeper, able := c.(comparisonKeeper); able {
-				s.comparisons, err = keeper.Comparisons(ctx)
-			}
-			return err
-		},
-		func() (err error) {
-			if watcher, able := c.(backupWatcher); able {
-				s.backups, err = watcher.BackupStatuses(ctx)
-			}
-			return err
-		},
-		func() (err error) {
-			if reader, able := c.(web.ClusterHealthReader); able {
-				s.verdicts, err = reader.ClusterHealths(ctx, "")
-			}
-			return err
-		},
-		func() (err error) { // last, so that no record is newer than its sync status
-			if reader, able := c.(web.StatusReader); able {
-				statuses, err = reader.Statuses(ctx, "")
-			}
-			return err
-		},
+		func() (err error) { s.jobs, err = c.jobs.Jobs(ctx, ""); return err },
+		func() (err error) { s.comparisons, err = c.Comparisons(ctx); return err },
+		func() (err error) { s.backups, err = c.BackupStatuses(ctx); return err },
+		func() (err error) { s.verdicts, err = c.ClusterHealths(ctx, ""); return err },
+		func() (err error) { statuses, err = c.Statuses(ctx, ""); return err }, // last, so that no record is newer than its sync status
 	} {
 		if err := read(); err != nil {
 			return nil, fmt.Errorf("read the state of the fleet: %w", err)

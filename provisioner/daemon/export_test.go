@@ -1,0 +1,6 @@
+package daemon
+
+type (
+	WholeHost    = wholeHost
+	WholeUpgrade = wholeUpgrade
+)

@@ -1,0 +1,13 @@
+package dashboard
+
+import (
+	"testing"
+
+	"github.com/talos-provision/provision/internal/testutil/adapttest"
+	"github.com/talos-provision/provision/provisioner/daemon"
+)
+
+func TestTheDaemonNeedsNoFallback(t *testing.T) {
+	t.Parallel()
+	adapttest.CheckWhole[controller](t, new(daemon.Daemon))
+}
