@@ -20,11 +20,6 @@ type Etcd struct {
 	Repository *Repository
 }
 
-// Snapshotter is a client that can copy etcd. talos.Admin implements it.
-type Snapshotter interface {
-	EtcdSnapshot(ctx context.Context, host string, to io.Writer) error
-}
-
 // Take stores a snapshot of a member that has a leader. Any other may be stale, and must not displace a good one.
 func (e Etcd) Take(ctx context.Context) (Saved, error) {
 	c := e.Cluster
@@ -84,14 +79,10 @@ func (e Etcd) saveSnapshot(ctx context.Context, admit func(inventory.Node) (Sour
 	}
 	failures := []error{errors.New("no control plane returned a snapshot")}
 	for _, n := range e.Cluster.LikelyControlPlanes() {
-		client, ok := e.Cluster.Talos(n).(Snapshotter)
-		if !ok {
-			continue
-		}
 		var saved Saved
 		source, err := admit(n)
 		if err == nil {
-			saved, err = e.Repository.Save(ctx, source, func(w io.Writer) error { return client.EtcdSnapshot(ctx, n.IP, w) })
+			saved, err = e.Repository.Save(ctx, source, func(w io.Writer) error { return e.Cluster.Talos(n).EtcdSnapshot(ctx, n.IP, w) })
 		}
 		if err == nil {
 			return e.recordCluster(saved), nil

@@ -71,11 +71,6 @@ var (
 	ErrOwnerUnchecked = errors.New("no control plane reports the cluster's Kubernetes CA")
 )
 
-// caReader is a client that can read the Kubernetes CAs of a node. talos.Admin implements it.
-type caReader interface {
-	KubernetesCAs(ctx context.Context, host string) ([]byte, error)
-}
-
 // CheckOwner compares the Kubernetes CA in a snapshot with those of a control plane, and with those that the cluster had before.
 // Names and addresses prove nothing, because a cluster that was created anew has the same.
 func CheckOwner(ctx context.Context, cluster *live.Cluster, location string, c etcdsnapshot.Contents) error {
@@ -84,11 +79,7 @@ func CheckOwner(ctx context.Context, cluster *live.Cluster, location string, c e
 	}
 	failures := []error{ErrOwnerUnchecked}
 	for _, n := range cluster.LikelyControlPlanes() {
-		client, ok := cluster.Talos(n).(caReader)
-		if !ok {
-			continue
-		}
-		switch cas, err := client.KubernetesCAs(ctx, n.IP); {
+		switch cas, err := cluster.Talos(n).KubernetesCAs(ctx, n.IP); {
 		case err != nil:
 			failures = append(failures, fmt.Errorf("%s: %w", n.Name, err))
 		case c.HasCA(cas):

@@ -110,22 +110,15 @@ func CheckKeys(ctx context.Context, cluster *live.Cluster, location string, c et
 	return 0, nil
 }
 
-// configReader is a client that can read the machine config of a node. talos.Admin implements it.
-type configReader interface {
-	Configs(ctx context.Context, host string) (active, stored []byte, err error)
-}
-
 // encryptionKeys returns the secretbox keys of the first control plane that responds. They are SECRET.
 func encryptionKeys(ctx context.Context, cluster *live.Cluster) ([]string, error) {
 	failures := []error{errors.New("no control plane reports the cluster's encryption keys")}
 	for _, n := range cluster.LikelyControlPlanes() {
-		if client, ok := cluster.Talos(n).(configReader); ok {
-			config, _, err := client.Configs(ctx, n.IP)
-			if err == nil {
-				return secretboxKeys(config), nil
-			}
-			failures = append(failures, fmt.Errorf("%s: %w", n.Name, err))
+		config, _, err := cluster.Talos(n).Configs(ctx, n.IP)
+		if err == nil {
+			return secretboxKeys(config), nil
 		}
+		failures = append(failures, fmt.Errorf("%s: %w", n.Name, err))
 	}
 	return nil, errors.Join(failures...)
 }

@@ -44,16 +44,15 @@ func (e Etcd) FindSurvivor(ctx context.Context, controlPlanes []inventory.Node) 
 			continue
 		}
 		status, err := e.Cluster.Talos(n).EtcdStatus(ctx, n.IP)
-		client, copies := e.Cluster.Talos(n).(Snapshotter)
 		switch {
 		case err != nil:
 			silent = append(silent, n)
 		case status.Learner:
 		case status.Leader != 0:
 			return Survivor{}, false
-		case copies:
+		default:
 			if source, err := e.admitMember(ctx, n, status); err == nil && source.RaftIndex > best.source.RaftIndex {
-				best = Survivor{n, source, client.EtcdSnapshot}
+				best = Survivor{n, source, e.Cluster.Talos(n).EtcdSnapshot}
 			}
 		}
 	}
@@ -70,17 +69,9 @@ func (e Etcd) FindSurvivor(ctx context.Context, controlPlanes []inventory.Node) 
 	return best, err == nil && best.source.RaftIndex > newest.raftIndex
 }
 
-// databaseCopier is a client that can copy member/snap/db. talos.Admin implements it.
-type databaseCopier interface {
-	EtcdDatabase(ctx context.Context, host string, to io.Writer) error
-}
-
 // readDatabase is for a member that does not respond. One that restarts without a quorum serves no client, although its data is intact.
 func (e Etcd) readDatabase(ctx context.Context, n inventory.Node) Survivor {
-	client, copies := e.Cluster.Talos(n).(databaseCopier)
-	if !copies {
-		return Survivor{}
-	}
+	client := e.Cluster.Talos(n)
 	ctx, cancel := context.WithCancel(ctx)
 	from, to := io.Pipe()
 	var copying sync.WaitGroup

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/cluster/pending"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/observation"
@@ -23,13 +24,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
-
-// Admin asks nodes of a running cluster through their Talos API.
-type Admin interface {
-	Inspect(ctx context.Context, host string) talos.Running
-	Kubeconfig(ctx context.Context, host string) ([]byte, error)
-	Health(ctx context.Context, host string, request talos.HealthRequest, progress func(string)) error
-}
 
 // member is a node of a running cluster.
 type member struct {
@@ -65,7 +59,7 @@ const roleControlPlane, roleWorker = "controlplane", "worker"
 type Cluster struct {
 	Name     string
 	nodes    []member
-	admin    Admin
+	admin    clients.Talos
 	observer *observation.Observer
 	pending  pending.Book
 	// peers is the whole inventory, and omitted are the cluster's nodes that it was not opened with.

@@ -90,9 +90,8 @@ func (r *Cluster) drift(ctx context.Context, n member) (drift.Node, error) {
 
 // configReader returns an error unless a node has accepted the credentials, and is not known to be another machine.
 func (r *Cluster) configReader(n member) (drift.Reader, error) {
-	reader, reads := r.admin.(drift.Reader)
 	switch m := n.machine; {
-	case !reads || m == nil || m.Host == "":
+	case m == nil || m.Host == "":
 		return nil, errNoAddress
 	case m.Probe.State != talos.Configured:
 		return nil, errors.New(unreachable(talos.Running{State: m.Probe.State, Err: m.Probe.Err}))
@@ -101,7 +100,7 @@ func (r *Cluster) configReader(n member) (drift.Reader, error) {
 	case m.Conflict != "":
 		return nil, errors.New(m.Conflict)
 	}
-	return reader, nil
+	return r.admin, nil
 }
 
 // explained is an error with a text of its own.

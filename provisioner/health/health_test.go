@@ -9,12 +9,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // scriptedAdmin is an Admin whose answers are set by a test.
 type scriptedAdmin struct {
+	clients.Talos
 	running   map[string]talos.Running
 	health    map[string]error
 	healthAt  []string
@@ -33,7 +35,7 @@ func (a *scriptedAdmin) Health(_ context.Context, host string, request talos.Hea
 	return a.health[host]
 }
 
-func threeNodes(admin Admin) *Cluster {
+func threeNodes(admin clients.Talos) *Cluster {
 	node := func(name, ip string, controlPlane bool) member {
 		role := "worker"
 		if controlPlane {

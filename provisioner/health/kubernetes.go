@@ -10,11 +10,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// componentReader is an Admin that tells which images of Kubernetes a node is to run.
-type componentReader interface {
-	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
-}
-
 // kubernetesVersions returns the version of each node's oldest component, as the plan of an upgrade counts it. It is empty
 // where it is unknown, or the inventory names none. The cluster must have been observed.
 func (r *Cluster) kubernetesVersions(ctx context.Context) []string {
@@ -39,13 +34,9 @@ func (r *Cluster) kubernetesVersions(ctx context.Context) []string {
 
 // componentVersions returns nothing if they cannot be read, which takes the role os:admin.
 func (r *Cluster) componentVersions(ctx context.Context, host string) (names []string) {
-	reader, reads := r.admin.(componentReader)
-	if !reads {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	specs, _ := reader.Components(ctx, host)
+	specs, _ := r.admin.Components(ctx, host)
 	for _, spec := range specs {
 		names = append(names, talos.ImageVersion(spec.Image))
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -12,7 +13,7 @@ import (
 
 // componentAdmin has the tag of each host's API server. All kubelets are to run v1.37.1.
 type componentAdmin struct {
-	Admin
+	clients.Talos
 	apiServers map[string]string
 }
 

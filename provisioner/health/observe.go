@@ -75,7 +75,6 @@ func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 	objects := r.objects()
 	o := verdict.Observation{Cluster: r.Name, Time: time.Now(), Listed: objects != nil, RotationPass: r.rotationPass}
 	var planes []verdict.EtcdNode
-	api, able := r.admin.(verdict.EtcdAPI)
 	for _, n := range r.nodes {
 		seen := verdict.Node{Name: n.Name, ControlPlane: n.runsAs() == roleControlPlane, Talos: n.running(), Installed: n.installed()}
 		if n.machine != nil && n.machine.Stale() != nil { // its Talos knows another etcd
@@ -84,8 +83,8 @@ func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 		if object, listed := objects[seen.Talos.Kubernetes.Name]; listed {
 			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Cordoned: object.Ours}
 		}
-		if able && n.serves() {
-			planes = append(planes, verdict.EtcdNode{Name: n.Name, Host: n.address(), API: api})
+		if n.serves() {
+			planes = append(planes, verdict.EtcdNode{Name: n.Name, Host: n.address(), API: r.admin})
 		}
 		o.Nodes = append(o.Nodes, seen)
 	}

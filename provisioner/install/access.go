@@ -53,15 +53,15 @@ func (c *Controller) access(n inventory.Node) (Admin, error) {
 
 // adminOf is like access, but never returns nil. Without access, the result answers every call with
 // an error. Use it if the plan has checked the access, or if no answer is acceptable.
-func (c *Controller) adminOf(n inventory.Node) Admin {
+func (c *Controller) adminOf(n inventory.Node) wholeAdmin {
 	admin, err := c.access(n)
 	switch {
 	case err != nil:
-		return noAccess{err}
+		admin = noAccess{err}
 	case admin == nil:
-		return noAccess{errors.New("the inventory has no talosconfig for this node")}
+		admin = noAccess{errors.New("the inventory has no talosconfig for this node")}
 	}
-	return admin
+	return adaptAdmin(admin)
 }
 
 // noAccess is an Admin that answers every call with an error.

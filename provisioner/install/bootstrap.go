@@ -254,20 +254,10 @@ func notWaiting(n inventory.Node, r talos.Running) string {
 	return fmt.Sprintf("etcd on control plane %s is %q, neither waiting for a bootstrap nor a member: %s", n.Name, r.Etcd.State, cmp.Or(r.Etcd.Message, "Talos reports no details"))
 }
 
-// etcdReader is an Admin that can look at the data of a control plane's etcd.
-type etcdReader interface {
-	EtcdEmpty(ctx context.Context, host string) (bool, error)
-}
-
-var _ etcdReader = talos.Admin{}
-
 // mayHaveData says why an etcd that seems to wait for a bootstrap may have data, or returns "". It looks
 // the same while it pulls its image. fresh means that this run has seen the node in maintenance.
-func mayHaveData(ctx context.Context, admin Admin, name, host string, fresh bool) string {
-	empty, err := fresh, error(nil)
-	if reader, reads := admin.(etcdReader); reads {
-		empty, err = reader.EtcdEmpty(ctx, host)
-	}
+func mayHaveData(ctx context.Context, admin wholeAdmin, name, host string, fresh bool) string {
+	empty, err := admin.EtcdEmpty(ctx, host)
 	switch {
 	case fresh && errors.Is(err, talos.ErrNotSupported), fresh && errors.Is(err, talos.ErrNotAuthorized): // nothing better is to be had
 	case err != nil:

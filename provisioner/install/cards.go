@@ -17,13 +17,6 @@ import (
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
 
-// linkLister is a Prober or an Admin that can list the links of a node.
-type linkLister interface {
-	Links(ctx context.Context, host string) ([]talos.Link, error)
-}
-
-var _, _ linkLister = talos.Prober{}, talos.Admin{}
-
 const cardsHint = "fix interface or bond.members in the inventory, or the links of the machine config, using the list above; if a NIC has no carrier, check its cable"
 
 // argsFor returns the kernel arguments for the card that asks for the install script, and notes
@@ -88,12 +81,11 @@ func (c *Controller) checkArgs(p PlanNode) *Failure {
 // checkCards compares the machine config with the links of the node in maintenance. It returns the
 // config for the card that booted.
 func (n *node) checkCards(ctx context.Context, host string) (config machineconfig.Config, warnings []string, err error) {
-	lister, lists := n.c.opts.Prober.(linkLister)
-	if !lists {
+	if n.c.maintenance.links == nil {
 		config, err = n.configToSend()
 		return config, nil, err
 	}
-	links, err := lister.Links(ctx, host)
+	links, err := n.c.maintenance.links.Links(ctx, host)
 	if err != nil {
 		return config, nil, failed(CauseTalos, "read the links of the machine at %s: %w", host, err)
 	}
@@ -111,11 +103,7 @@ func (n *node) checkCards(ctx context.Context, host string) (config machineconfi
 // checkCardsBeforeWipe compares a machine config with the links of the installation that is to be
 // wiped (I12).
 func (c *Controller) checkCardsBeforeWipe(ctx context.Context, n inventory.Node, config machineconfig.Config, m *observation.Machine) (refusal *Failure, unknown string) {
-	lister, lists := c.adminOf(n).(linkLister)
-	if !lists {
-		return nil, ""
-	}
-	links, err := lister.Links(ctx, m.Host)
+	links, err := c.adminOf(n).Links(ctx, m.Host)
 	if err != nil {
 		return nil, fmt.Sprintf("its NICs cannot be checked in advance: %v", err)
 	}

@@ -62,6 +62,7 @@ func withCards(t *testing.T, state State, card string) (*cabled, *Controller, *n
 	n.Install, n.Interface, n.MACs = true, card, []string{board1.MACs[0], secondCard}
 	n.MachineConfig, n.ConfigPatches = "base.yaml", []string{"patch.tmpl"}
 	c.opts.Prober, c.inventory.Configs, c.inventory.Nodes[0] = s, machineconfig.Source{Inventory: dir}, n.Node
+	c.maintenance = adaptProber(s)
 	c.inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
 	c.refreshFleet()
 	var err error

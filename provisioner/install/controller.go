@@ -154,8 +154,9 @@ const minCycleSlots = 128
 // Controller plans and carries out runs, and decides for the boot services what a machine may boot.
 // Several runs can work at the same time, on different clusters. It is safe for concurrent use.
 type Controller struct {
-	opts  Options
-	fleet *observation.Fleet
+	opts        Options
+	maintenance maintenanceCalls
+	fleet       *observation.Fleet
 	// powerCycles limits how many nodes begin a power cycle in one window of time. powerOns limits
 	// how many of them are then powered on.
 	powerCycles, powerOns *PowerWindow
@@ -209,6 +210,7 @@ func New(opts Options) (*Controller, error) {
 	opts.Budgets = opts.Budgets.withDefaults()
 	return &Controller{
 		opts:        opts,
+		maintenance: adaptProber(opts.Prober),
 		fleet:       observation.NewFleet(opts.Inventory.Nodes),
 		powerCycles: NewPowerWindow(opts.Power),
 		powerOns:    NewPowerWindow(opts.Power.steady()),

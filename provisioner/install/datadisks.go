@@ -18,24 +18,14 @@ import (
 // are wiped, and loses them before a machine config is sent. So a run that continues may repeat the wipe, but never on the disks of
 // the new installation (I8, I15).
 
-// usageReader is an Admin or a Prober that can read what is on the disks of a node.
-type usageReader interface {
-	DiskUsage(ctx context.Context, host string) ([]talos.DiskUsage, error)
-}
-
-var (
-	_ usageReader          = talos.Admin{}
-	_ preflight.DiskProber = talos.Prober{}
-)
-
 // readUsage sets either Usage or UsageErr.
 func (c *Controller) readUsage(ctx context.Context, m *observation.Machine) {
-	reader, reads := c.opts.Prober.(usageReader)
+	var reader usageReader = c.maintenance.disks
 	if m.System != observation.Maintenance {
-		reader, reads = c.adminOf(m.Node).(usageReader)
+		reader = c.adminOf(m.Node)
 	}
-	if !reads || m.System == observation.Silent || m.System == observation.Unproven {
-		m.UsageErr = errors.New("there is no access to its Talos API")
+	if reader == nil || m.System == observation.Silent || m.System == observation.Unproven {
+		m.UsageErr = errNoTalosAccess
 		return
 	}
 	if usage, err := reader.DiskUsage(ctx, m.Host); err != nil {
@@ -75,9 +65,8 @@ func (n *node) wipeData(ctx context.Context) (transition, error) {
 	if err != nil {
 		return transition{}, err
 	}
-	prober, _ := n.c.opts.Prober.(preflight.DiskProber) // the plan depends on it
 	job := diskwipe.Job{State: n.c.opts.Store, Run: n.run.ID, Tell: n.tell}
-	err = job.InPlace(ctx, permit, preflight.InMaintenance(prober, n.checkMachine))
+	err = job.InPlace(ctx, permit, preflight.InMaintenance(n.c.maintenance.disks, n.checkMachine))
 	switch _, refused := errors.AsType[preflight.Refusal](err); {
 	case err == nil:
 		return transition{State: Maintenance, Message: "is in maintenance mode, and its data disks are wiped", Change: func(r *store.Node) { r.DataWipe = nil }}, nil

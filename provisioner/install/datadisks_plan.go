@@ -93,9 +93,8 @@ func (c *Controller) selectDataDisks(ctx context.Context, p PlanNode, observed *
 
 // withDataWipe returns a node whose plan names the disks, or holds it if the run could not wipe them (I12, I16).
 func (c *Controller) withDataWipe(p PlanNode, disks []store.DataDisk, request Request) PlanNode {
-	_, wipes := c.opts.Prober.(preflight.DiskProber)
 	switch {
-	case !wipes || !talos.WipesInMaintenance(p.TalosVersion):
+	case c.maintenance.disks == nil || !talos.WipesInMaintenance(p.TalosVersion):
 		f := held(CauseVolumes, "Talos %s cannot wipe data disks in maintenance mode", p.TalosVersion)
 		f.Hint = "omit --wipe-data-disks, and use `provision wipe` once it is installed; or raise its talosVersion"
 		return p.refuseData(f)

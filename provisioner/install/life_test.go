@@ -181,6 +181,7 @@ func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, 
 	c.inventory.Nodes = c.inventory.Nodes[:2]
 	c.opts.Store, c.saveRecord = state0, state0.Record
 	c.opts.Prober, c.inventory.Configs, c.opts.PollInterval = s, configs{config}, time.Millisecond
+	c.maintenance = adaptProber(s)
 	c.opts.Budgets.InstallTimeout, c.opts.Budgets.ReadyTimeout = time.Hour, time.Hour
 	c.inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
 	c.opts.Dial = func(_ context.Context, n inventory.Node) (BMC, error) { return bmcOf{s, boards[n.Name]}, nil }
@@ -192,7 +193,7 @@ func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, 
 		entry.Node = n.Name
 		n.run.Approved = &approval.Plan{Machines: []approval.Machine{entry}, Etcd: &approval.EtcdBootstrap{}}
 		n.run.observer = c.observer(machines.Told(nil, nil))
-		n.config, n.admin, n.goal = config, s, UntilReady
+		n.config, n.admin, n.goal = config, adaptAdmin(s), UntilReady
 		n.BMC.Address = "10.9.9.9"
 		n.record.Since, n.record.SeenInMaintenance = time.Now(), true
 	}

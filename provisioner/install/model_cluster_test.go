@@ -55,9 +55,9 @@ func optionsOf(job install.ClusterJob, absent string) cluster.Options {
 	return cluster.Options{
 		Config: config, MinRebootInterval: job.MinRebootInterval, Factory: "http://factory.invalid", FactoryClient: &http.Client{Transport: offline{}},
 		Releases: absent, Inventory: absent, Tree: &inventory.Tree{Nodes: job.Nodes}, State: job.State, Holder: "model", Controller: job.Controller,
-		Access:  func(inventory.Node) (*talos.Access, error) { return access, nil },
-		Pull:    func(context.Context, []inventory.Node) error { return nil },
-		Publish: func(store.Event) {}, Log: slog.New(slog.DiscardHandler),
+		Access:    func(inventory.Node) (*talos.Access, error) { return access, nil },
+		Pull:      func(context.Context, []inventory.Node) error { return nil },
+		Simulated: &job.Clients, Publish: func(store.Event) {}, Log: slog.New(slog.DiscardHandler),
 	}
 }
 

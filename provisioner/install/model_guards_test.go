@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/jobs/reinstall"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
@@ -64,17 +63,14 @@ func (m *model) guardsWith(product func(GuardSettings) reinstall.Source) func(*s
 	}
 	return func(state *store.Store, epoch int) reinstall.Source {
 		nodes := m.nodes
-		source := product(func(name string) (ClusterJob, maintenance.Windows, int) {
+		return product(func(name string) (ClusterJob, maintenance.Windows, int) {
+			set := m.clients(name, epoch)
+			set.Custom = worldCheck{w: m.w, cluster: name}
 			m.w.mu.Lock()
 			defer m.w.mu.Unlock()
 			g := m.w.clusters[name].guards
-			return ClusterJob{Nodes: nodes, State: state}, map[bool]maintenance.Windows{false: closed}[g.closed.IsZero()], g.maxUnavailable
+			return ClusterJob{Nodes: nodes, State: state, Clients: set}, map[bool]maintenance.Windows{false: closed}[g.closed.IsZero()], g.maxUnavailable
 		})
-		return func(ctx context.Context, q reinstall.Query) (reinstall.Guards, error) {
-			set := m.clients(q.Cluster, epoch)
-			set.Custom = worldCheck{w: m.w, cluster: q.Cluster}
-			return source(clients.With(ctx, set), q)
-		}
 	}
 }
 

@@ -23,7 +23,6 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -234,17 +233,17 @@ func (h siteHost) BackupConfig() cluster.BackupConfig {
 }
 
 func (h siteHost) options(name string, g source.Generation) cluster.Options {
-	o := optionsOf(install.ClusterJob{State: h.state}, h.path("absent"))
+	o := optionsOf(install.ClusterJob{State: h.state, Clients: h.world.Clients(g.Folder)}, h.path("absent"))
 	o.Request.Cluster, o.Inventory, o.Tree, o.Backup = name, g.Folder, g.Tree, h.BackupConfig()
 	return o
 }
 
 func (h siteHost) Backups(ctx context.Context, name string, g source.Generation) (*cluster.Backups, error) {
-	return cluster.NewBackups(clients.With(ctx, h.world.Clients(g.Folder)), h.options(name, g))
+	return cluster.NewBackups(ctx, h.options(name, g))
 }
 
 func (h siteHost) Restore(ctx context.Context, r web.RestoreRequest, by string, g source.Generation, _ func(store.Event)) (*cluster.Restore, error) {
-	return cluster.NewRestore(clients.With(ctx, h.world.Clients(g.Folder)), h.options(r.Cluster, g), r, by)
+	return cluster.NewRestore(ctx, h.options(r.Cluster, g), r, by)
 }
 
 func (siteHost) Upgrade(context.Context, web.UpgradeRequest, source.Generation, *install.Controller, func(store.Event)) (daemon.Upgrade, error) {

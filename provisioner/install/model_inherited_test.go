@@ -106,7 +106,7 @@ func (w *world) Render(n inventory.Node) (machineconfig.Config, bool, error) {
 		return machineconfig.Config{}, false, nil
 	}
 	role := (&installation{controlPlane: w.meant(n).controlPlane}).role()
-	text := fmt.Sprintf("version: v1alpha1\nmachine:\n  type: %s\n  network: {hostname: %s}\n  install: {disk: %s, image: installer}\n", role, n.Name, cmp.Or(w.meant(n).installDisk, firstDisk))
+	text := fmt.Sprintf(modelConfig, role, n.Name, cmp.Or(w.meant(n).installDisk, firstDisk))
 	if config, parsed := w.configs.Load(text); parsed {
 		return config.(machineconfig.Config), true, nil
 	}
@@ -343,3 +343,6 @@ func (m *model) endHolds() error {
 	}
 	return state.Close()
 }
+
+// modelConfig is a format for role, hostname and install disk.
+const modelConfig = "version: v1alpha1\nmachine:\n  type: %s\n  network: {hostname: %s}\n  install: {disk: %s, image: installer}\n"

@@ -282,6 +282,7 @@ type ClusterJob struct {
 
 	Nodes             []inventory.Node
 	State             *store.Store
+	Clients           clients.Set
 	Controller        *Controller
 	MinRebootInterval time.Duration
 	// Planned is called between the plan and its execution.
@@ -305,7 +306,8 @@ func (m *model) startJob(o *order, job ClusterJob) {
 		askable := m.w.askable(o, nodes)
 		var met map[*machine]int
 		job.Planned = func() { met = m.w.met(o, askable) }
-		err := m.doJob(clients.With(ctx, m.clients(o.cluster, epoch)), job)
+		job.Clients = m.clients(o.cluster, epoch)
+		err := m.doJob(ctx, job)
 		m.w.mu.Lock()
 		defer m.w.mu.Unlock()
 		m.w.note(entry{what: didOrder, run: fmt.Sprintf("%s of %s ends: %v", o.kind, o.cluster, err)})

@@ -134,25 +134,17 @@ func (c *Controller) checkSameMachine(p PlanNode, m *observation.Machine, unfini
 	return f
 }
 
-// puller is an Admin that can let a node pull an image.
-type puller interface {
-	Pull(ctx context.Context, host, image string, progress func(string)) error
-}
-
-var _ puller = talos.Admin{}
-
 // pullInstaller lets a node that is to be wiped pull the installer of its config. A wrong tag or a
 // registry out of reach would otherwise be found when the node is gone.
 func (n *node) pullInstaller(ctx context.Context) error {
-	admin, pulls := n.admin.(puller)
 	image := n.config.Install().Image
-	if !pulls || n.pulled || n.begun || !n.reinstall || image == "" || n.snapshot().FormerSystem == "" {
+	if n.pulled || n.begun || !n.reinstall || image == "" || n.snapshot().FormerSystem == "" {
 		return nil
 	}
 	if err := n.tell("pulling its installer before the wipe: " + image); err != nil {
 		return err
 	}
-	err := admin.Pull(ctx, n.plannedHost, image, nil)
+	err := n.admin.Pull(ctx, n.plannedHost, image, nil)
 	if n.pulled = true; err == nil || errors.Is(err, talos.ErrNotSupported) || ctx.Err() != nil {
 		return ctx.Err()
 	}

@@ -22,8 +22,8 @@ func (c *Controller) judgeConfig(ctx context.Context, p PlanNode, m *observation
 	var found drift.Node
 	_, was := path.Split(p.Was)
 	err := p.config.Lacks(p.node, machineconfig.Config{}, was)
-	if reader, reads := c.adminOf(p.node).(drift.Reader); err == nil && reads && p.Reinstall && m.System == observation.Configured {
-		found, err = drift.Of(ctx, reader, m.Host, p.node, p.config)
+	if err == nil && p.Reinstall && m.System == observation.Configured {
+		found, err = drift.Of(ctx, c.adminOf(p.node), m.Host, p.node, p.config)
 	}
 	keys := make([]string, 0, len(found.Keys))
 	for _, k := range found.Keys {

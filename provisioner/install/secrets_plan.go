@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	health "github.com/talos-provision/provision/internal/cluster/verdict"
-	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -33,13 +32,12 @@ func (c *Controller) readControlPlaneConfigs(ctx context.Context, controlPlanes 
 	configs := make([]machineconfig.Config, len(controlPlanes))
 	var asking sync.WaitGroup
 	for i, cp := range controlPlanes {
-		if reader, reads := c.adminOf(cp.node).(drift.Reader); reads {
-			asking.Go(func() {
-				if active, _, err := reader.Configs(ctx, cp.host); err == nil {
-					configs[i], _ = machineconfig.Parse(active)
-				}
-			})
-		}
+		admin := c.adminOf(cp.node)
+		asking.Go(func() {
+			if active, _, err := admin.Configs(ctx, cp.host); err == nil {
+				configs[i], _ = machineconfig.Parse(active)
+			}
+		})
 	}
 	asking.Wait()
 	return slices.DeleteFunc(configs, func(config machineconfig.Config) bool { return config.Data() == nil || !config.ControlPlane() })

@@ -17,7 +17,6 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // runSteps are the bootstrap steps of a run. They run beside its nodes, which are not Ready without a CNI.
@@ -252,23 +251,16 @@ func (c *Controller) reachAPI(ctx context.Context, observer *observation.Observe
 	return target.API.Ready(ctx)
 }
 
-// kubeconfigSource is an Admin that can fetch a kubeconfig.
-type kubeconfigSource interface {
-	Kubeconfig(ctx context.Context, host string) ([]byte, error)
-}
-
-var _ kubeconfigSource = talos.Admin{}
-
 // kubeconfig asks the nodes that may be control planes for an administrator's kubeconfig. It is never stored (I9).
 func (c *Controller) kubeconfig(ctx context.Context, observer *observation.Observer, cluster string) ([]byte, error) {
 	failure := errors.New("the inventory has no control plane with a known address and a talosconfig or secretsBundle")
 	for _, n := range c.current().of(cluster) {
-		source, able := c.adminOf(n).(kubeconfigSource)
-		if config, has, _ := c.configOf(n); !able || has && !config.ControlPlane() {
+		source, err := c.access(n)
+		if config, has, _ := c.configOf(n); err != nil || source == nil || has && !config.ControlPlane() {
 			continue
 		}
 		for _, host := range c.hostsOf(ctx, observer, n) {
-			kubeconfig, err := source.Kubeconfig(ctx, host)
+			kubeconfig, err := adaptAdmin(source).Kubeconfig(ctx, host)
 			if err == nil {
 				return kubeconfig, nil
 			}

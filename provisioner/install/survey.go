@@ -23,7 +23,10 @@ func (c *Controller) observer(known *machines.Known) *observation.Observer {
 		Fleet: c.fleet, Known: known, State: c.opts.Store, Identify: c.bmcs().Identify, Probe: c.opts.Prober.Probe, Leases: c.opts.Leases,
 		Admin: func(n inventory.Node) observation.Admin {
 			admin, _ := c.access(n) // goalOf reports the error
-			return admin
+			if admin == nil {
+				return nil
+			}
+			return adaptAdmin(admin)
 		},
 		Config: func(n inventory.Node) (machineconfig.Config, bool) {
 			config, has, err := c.configOf(n)

@@ -18,11 +18,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// componentReader is an Admin that tells which images of Kubernetes a node runs. talos.Admin implements it.
-type componentReader interface {
-	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
-}
-
 // versionsTimeout is how long a plan waits for the control planes to tell their versions.
 const versionsTimeout = 5 * time.Second
 
@@ -92,12 +87,8 @@ func (c *Controller) readVersions(ctx context.Context, plan Plan, staying []node
 	var asking sync.WaitGroup
 	for _, cp := range staying {
 		admin := c.adminOf(cp.node)
-		reader, reads := admin.(componentReader)
-		if !reads {
-			continue
-		}
 		asking.Go(func() {
-			specs, err := reader.Components(ctx, cp.host)
+			specs, err := admin.Components(ctx, cp.host)
 			var etcd talos.MemberStatus
 			if needsEtcd && len(specs) > 0 {
 				etcd, _ = admin.EtcdStatus(ctx, cp.host)

@@ -18,8 +18,7 @@ import (
 
 // canSweep reports whether a run can wipe old system volumes of a node in maintenance.
 func (c *Controller) canSweep(n inventory.Node, goal Goal) bool {
-	_, wipes := c.opts.Prober.(preflight.VolumeWiper)
-	return wipes && talos.WipesInMaintenance(n.TalosVersion) && !c.fetchesConfig(n, goal)
+	return c.maintenance.volumes != nil && talos.WipesInMaintenance(n.TalosVersion) && !c.fetchesConfig(n, goal)
 }
 
 // prepareDisks makes sure that an installation finds no old system volume, and destroys nothing that
@@ -29,8 +28,7 @@ func (n *node) prepareDisks(ctx context.Context) (replaces string, err error) {
 	if !named && !n.goal.Installs() {
 		return "", nil
 	}
-	_, lists := n.c.opts.Prober.(preflight.VolumeWiper)
-	if len(n.volumes) == 0 && (n.volumes != nil || !lists) {
+	if len(n.volumes) == 0 && (n.volumes != nil || n.c.maintenance.volumes == nil) {
 		return "", n.authorize(preflight.Configure, nil, verdict{})
 	}
 	m, err := n.checkVolumes(ctx)
@@ -90,8 +88,7 @@ func (n *node) sweep(ctx context.Context, m *observation.Machine) error {
 	if err := n.tell("wiping its old system volumes: " + strings.Join(describeLosses(losses), "; ")); err != nil {
 		return err
 	}
-	wiper, _ := n.c.opts.Prober.(preflight.VolumeWiper) // the permit depends on canSweep
-	if err := permit.WipeLeftovers(ctx, wiper, n.checkMachine); err != nil {
+	if err := permit.WipeLeftovers(ctx, n.c.maintenance.volumes, n.checkMachine); err != nil {
 		return &Failure{Cause: CauseVolumes, Err: fmt.Errorf("wipe its old system volumes: %w", err), Hint: "check the server console, and pass it to --reinstall again"}
 	}
 	return nil
@@ -116,12 +113,11 @@ func systemVolumes(volumes []talos.Volume) (uuids []string) {
 
 // keptVolumes says which system volumes of the wiped installation a new one still has.
 func (n *node) keptVolumes(ctx context.Context, host string) (kept []string, err error) {
-	lister, lists := n.admin.(observation.VolumeLister)
 	former := n.snapshot().FormerVolumes
-	if !lists || len(former) == 0 {
+	if len(former) == 0 {
 		return nil, nil
 	}
-	volumes, err := lister.Volumes(ctx, host)
+	volumes, err := n.admin.Volumes(ctx, host)
 	for _, v := range volumes {
 		if slices.Contains(former, v.UUID) {
 			kept = append(kept, fmt.Sprintf("%s on %s is the volume of the old installation", v.Name, v.Disk))

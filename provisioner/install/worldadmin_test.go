@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/clients"
+	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/clock"
@@ -229,4 +231,32 @@ func (a worldAdmin) Reset(ctx context.Context, host string) error {
 		a.w.wipe(m, m.stopped, m.systemDisk(), m.volume("EPHEMERAL").Disk)
 		return nil
 	})
+}
+
+func (a worldAdmin) HostData(ctx context.Context, host string) ([]string, error) {
+	return read(ctx, a, host, func(*machine, *cluster) []string { return nil })
+}
+
+func (a worldAdmin) Configs(ctx context.Context, host string) (active, stored []byte, err error) {
+	active, err = read(ctx, a, host, func(m *machine, _ *cluster) []byte {
+		if m.system.config != nil {
+			return m.system.config
+		}
+		return fmt.Appendf(nil, modelConfig, m.system.role(), m.system.hostname, cmp.Or(m.system.disk, firstDisk))
+	})
+	return active, nil, err
+}
+
+func oneLink() []talos.Link { return []talos.Link{{Name: "eth0", Physical: true, Carrier: true}} }
+
+func (a worldAdmin) Links(ctx context.Context, host string) ([]talos.Link, error) {
+	return read(ctx, a, host, func(*machine, *cluster) []talos.Link { return oneLink() })
+}
+
+func (a worldAdmin) Hardware(ctx context.Context, host string) (canonical.Hardware, error) {
+	return read(ctx, a, host, func(*machine, *cluster) canonical.Hardware { return canonical.Hardware{} })
+}
+
+func (a worldAdmin) Effects(ctx context.Context, host string) (talos.Effects, error) {
+	return read(ctx, a, host, func(*machine, *cluster) talos.Effects { return talos.Effects{} })
 }

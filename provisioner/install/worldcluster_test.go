@@ -140,3 +140,11 @@ func (kubernetes) Attached(context.Context, string) ([]string, error) { return n
 func (kubernetes) DeleteNode(context.Context, string) error           { return nil }
 
 func (kubernetes) Version(context.Context) (string, error) { return "v1.35.0", nil }
+
+func (kubernetes) ProbeKubelet(context.Context, string) error { return nil }
+
+func (kubernetes) MirrorPods(context.Context, string) (map[string]string, error) { return nil, nil }
+
+func (kubernetes) CheckDrains(context.Context) (all, unevictable map[string][]string, err error) {
+	return map[string][]string{}, nil, nil
+}

@@ -24,6 +24,7 @@ type installation struct {
 	controlPlane               bool
 	version, disk              string
 	member                     uint64 // the etcd member whose data it has, or 0
+	config                     []byte // nil unless the program has sent it
 }
 
 // addVolume makes a partition.
@@ -118,7 +119,7 @@ func (w *world) Apply(ctx context.Context, host string, data []byte, dryRun bool
 		w.judgeVolumes(m, circumstances{order: o, readable: true, accepted: o.volumes}, lost)
 		w.judgeShown(m, o, lost)
 		w.judgeLeftovers(m)
-		m.install(installation{cluster: o.cluster, hostname: config.Hostname(), address: m.address, controlPlane: config.ControlPlane(), version: inventoryVersion, disk: disk})
+		m.install(installation{cluster: o.cluster, hostname: config.Hostname(), address: m.address, controlPlane: config.ControlPlane(), version: inventoryVersion, disk: disk, config: data})
 		w.rebootAfter(m, 30*time.Second)
 	})
 }
@@ -166,3 +167,5 @@ func (w *world) rebootAfter(m *machine, d time.Duration) {
 		}
 	}()
 }
+
+func (*world) Links(context.Context, string) ([]talos.Link, error) { return oneLink(), nil }

@@ -317,10 +317,6 @@ func (a etcdAdmin) EtcdHasData(ctx context.Context, host string) (bool, error) {
 	return read(ctx, a.worldAdmin, host, func(m *machine, _ *cluster) bool { return m.system.member != 0 })
 }
 
-func (a etcdAdmin) HostData(ctx context.Context, host string) ([]string, error) {
-	return read(ctx, a.worldAdmin, host, func(*machine, *cluster) []string { return nil })
-}
-
 func (a etcdAdmin) KubernetesCAs(ctx context.Context, host string) ([]byte, error) {
 	return read(ctx, a.worldAdmin, host, func(*machine, *cluster) []byte { return a.e.cas[a.node.Cluster] })
 }

@@ -10,27 +10,14 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
-// configReader is a Talos that knows the machine configs of a node. Package cluster has one.
-type configReader interface {
-	// BootConfig returns the config that the node stores for its next boot.
-	BootConfig(ctx context.Context, host string) (machineconfig.Config, error)
-	// WantedConfig returns the node in the inventory, and its config there. That is empty if it is unknown.
-	WantedConfig(host string) (inventory.Node, machineconfig.Config)
-	// InventoryFolder returns the name of the folder in which the paths of findings begin.
-	InventoryFolder() string
-}
-
 // checkBootConfigs judges the config that each node will boot with by the rules of each of its stops. No gate could do
 // that later: a controller manager with a flag that it refuses is healthy until it becomes the leader (I12).
 func (r *Runner) checkBootConfigs(ctx context.Context, plan *Plan) {
-	reader, reads := r.o.Talos.(configReader)
-	if !reads {
-		return
-	}
 	var group errgroup.Group
 	group.SetLimit(r.o.Parallel)
 	for i := range plan.Nodes {
@@ -41,7 +28,7 @@ func (r *Runner) checkBootConfigs(ctx context.Context, plan *Plan) {
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 			defer cancel()
-			for _, f := range checkBootConfig(ctx, reader, *n) {
+			for _, f := range checkBootConfig(ctx, r.talos, *n) {
 				f.Blocks = ScopeRun // the other nodes have the same patches, and the cluster must not stay half upgraded
 				n.Findings = append(n.Findings, f)
 			}
@@ -52,7 +39,7 @@ func (r *Runner) checkBootConfigs(ctx context.Context, plan *Plan) {
 }
 
 // checkBootConfig reports each fault once, with the first stop that has it.
-func checkBootConfig(ctx context.Context, reader configReader, n PlanNode) []Finding {
+func checkBootConfig(ctx context.Context, reader rolloutapi.ConfigReader, n PlanNode) []Finding {
 	stored, err := reader.BootConfig(ctx, n.Host)
 	switch {
 	case errors.Is(err, errors.ErrUnsupported):

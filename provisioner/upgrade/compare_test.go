@@ -25,7 +25,7 @@ func (r *rack) compare() upgrade.Plan {
 	o := r.clusterOptions(upgrade.Options{})
 	// Without a factory, the releases are those in the program.
 	o.Request, o.Log = web.UpgradeRequest{Cluster: "prod", To: "v1.13.9"}, slog.New(slog.NewTextHandler(&log, nil))
-	u, err := cluster.New(r.reach(r.t.Context()), o)
+	u, err := cluster.New(r.t.Context(), o)
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -8,17 +8,11 @@ import (
 // A change of configs may restart an API server, or break it. Talos leaves the VIP on a node whose API server is not ready
 // (controllers/network/operator/vip.go), so its holder only gets a config that the other control planes have survived.
 
-// vipReader is a Talos that knows where the VIP is.
-type vipReader interface {
-	HoldsVIP(ctx context.Context, host string) (bool, error)
-}
-
 // findVIP marks the holder of the VIP, if its config differs. A node that does not tell keeps its place in the order.
 func (r *Runner) findVIP(ctx context.Context, s Survey) {
-	reader, able := r.o.Talos.(vipReader)
 	for i := range s.Machines {
-		if m := &s.Machines[i]; able && m.Running.Role == ControlPlane && len(m.Drift.Keys) > 0 {
-			holds, err := reader.HoldsVIP(ctx, m.Host)
+		if m := &s.Machines[i]; m.Running.Role == ControlPlane && len(m.Drift.Keys) > 0 {
+			holds, err := r.talos.HoldsVIP(ctx, m.Host)
 			m.holdsVIP = holds && err == nil
 		}
 	}

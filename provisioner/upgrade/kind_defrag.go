@@ -12,12 +12,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// etcdKeeper is a Talos that can maintain etcd.
-type etcdKeeper interface {
-	EtcdDefragment(ctx context.Context, host string) error
-	EtcdDisarm(ctx context.Context, host string) error
-}
-
 // defragmentation rewrites the database of each etcd member. A member serves nothing meanwhile, so they go one at a time.
 type defragmentation struct{ r *Runner }
 
@@ -74,11 +68,7 @@ func (k defragmentation) Plan(_ context.Context, s Survey) (Plan, []Task, error)
 
 // Apply may be repeated, because a second defragmentation only takes time.
 func (k defragmentation) Apply(ctx context.Context, w *Work) error {
-	keeper, able := k.r.o.Talos.(etcdKeeper)
-	if !able {
-		return Failure(VerdictDefrag, "%w", errors.ErrUnsupported)
-	}
-	if err := keeper.EtcdDefragment(ctx, w.Record().Host); err != nil {
+	if err := k.r.talos.EtcdDefragment(ctx, w.Record().Host); err != nil {
 		return cmp.Or(ctx.Err(), Failure(VerdictDefrag, "%w", err))
 	}
 	return nil
@@ -101,7 +91,6 @@ func (k defragmentation) Verify(ctx context.Context, w *Work) error {
 
 // disarm ends NOSPACE if every member has room, and reports whether etcd is still full. It leaves CORRUPT alone.
 func (n *node) disarm(ctx context.Context) (full bool, _ error) {
-	keeper, able := n.r.o.Talos.(etcdKeeper)
 	var disarmed bool
 	err := guard.Retry(ctx, time.Now().Add(n.r.o.Timeouts.Gate), n.r.o.Timeouts.Poll, func() error {
 		s, err := n.r.Survey(ctx)
@@ -112,11 +101,11 @@ func (n *node) disarm(ctx context.Context) (full bool, _ error) {
 		case len(all) < len(s.Etcd.Members):
 			return errors.New("a member does not report its size")
 		}
-		if full = s.Etcd.NoSpace(); !full || !able || slices.ContainsFunc(all, func(d verdict.Database) bool { return !d.HasRoom() }) {
+		if full = s.Etcd.NoSpace(); !full || slices.ContainsFunc(all, func(d verdict.Database) bool { return !d.HasRoom() }) {
 			return nil
 		}
 		full, disarmed = false, true
-		return keeper.EtcdDisarm(ctx, n.record.Host)
+		return n.r.talos.EtcdDisarm(ctx, n.record.Host)
 	})
 	switch {
 	case err != nil:

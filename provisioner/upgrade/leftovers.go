@@ -14,18 +14,9 @@ import (
 // A control plane creates the new objects of its manifests as soon as it tries a config, and a rollback does not delete them
 // (Talos: controllers/k8s/manifest_apply.go).
 
-// manifestReader is a Talos that lists the objects of a control plane's manifests.
-type manifestReader interface {
-	Manifests(ctx context.Context, host string) ([]map[string]any, error)
-}
-
 // manifestObjects names the objects in the manifests of the node. known is false if it does not tell.
 func (n *node) manifestObjects(ctx context.Context, host string) (names []string, known bool) {
-	reader, able := n.r.o.Talos.(manifestReader)
-	if !able {
-		return nil, false
-	}
-	objects, err := reader.Manifests(ctx, host)
+	objects, err := n.r.talos.Manifests(ctx, host)
 	for _, fields := range objects {
 		object := unstructured.Unstructured{Object: fields}
 		names = append(names, object.GetKind()+" "+strings.TrimPrefix(object.GetNamespace()+"/"+object.GetName(), "/"))

@@ -89,19 +89,19 @@ func (r *rack) clusterOptions(o upgrade.Options) cluster.Options {
 	config.Windows = o.Windows
 	access := &talos.Access{NotAfter: time.Now().AddDate(1, 0, 0)}
 	return cluster.Options{
-		Config: config, Inventory: filepath.Join(r.dir, "absent"), Tree: &inventory.Tree{Nodes: r.nodes}, State: r.state, Holder: "test",
+		Config: config, Inventory: filepath.Join(r.dir, "absent"), Tree: &inventory.Tree{Nodes: r.nodes}, State: r.state, Holder: "test", Simulated: r.clients(),
 		Access: func(inventory.Node) (*talos.Access, error) { return access, nil }, Publish: r.publish, Log: slog.New(slog.DiscardHandler),
 	}
 }
 
-// reach returns a context in which package cluster reaches the world.
-func (r *rack) reach(ctx context.Context) context.Context {
-	set := clients.Set{
+// clients are those through which package cluster reaches the world.
+func (r *rack) clients() *clients.Set {
+	set := &clients.Set{
 		Dial: func(_ context.Context, n inventory.Node) (power.Client, error) {
 			return rackBMC{w: r.world, node: n}, nil
 		},
 		Talos: func(_ inventory.Node, confirm func(identity.Facts) error) clients.Talos {
-			return rackTalos{parts{r.world}, confirm}
+			return rackTalos{parts: parts{r.world}, confirm: confirm}
 		},
 		Observer: func() *observation.Observer {
 			return &observation.Observer{
@@ -115,7 +115,7 @@ func (r *rack) reach(ctx context.Context) context.Context {
 	if r.habits != nil {
 		set.Custom = rackHooks{r.habits, r}
 	}
-	return clients.With(ctx, set)
+	return set
 }
 
 // probe waits for a silent address as the real one does, because a subnet does not refuse for it.
@@ -144,7 +144,7 @@ func (r *rack) remove(ctx context.Context, o upgrade.Options, node string) error
 	defer r.exchange()
 	r.disruption = upgrade.DisruptionRemoval
 	request := web.RemovalRequest{Cluster: "prod", Node: node, ToMaintenance: r.toMaintenance, WipeDataDisks: r.wipeDataDisks}
-	removal, err := cluster.NewRemoval(r.reach(ctx), r.clusterOptions(o), request, "mei")
+	removal, err := cluster.NewRemoval(ctx, r.clusterOptions(o), request, "mei")
 	if err != nil {
 		return err
 	}
@@ -225,6 +225,7 @@ func (h rackHooks) After(ctx context.Context, hook, node string) error {
 // rackTalos adds the calls of a removal to the model's Talos.
 type rackTalos struct {
 	parts
+	unexpected
 	confirm func(identity.Facts) error
 }
 

@@ -287,7 +287,7 @@ func (j *job) EndRemovalHooks(ctx context.Context) error {
 	defer r.exchange()
 	o := r.clusterOptions(j.o)
 	o.Request.Cluster = "prod"
-	u, err := cluster.New(r.reach(ctx), o)
+	u, err := cluster.New(ctx, o)
 	if err != nil {
 		return err
 	}

@@ -142,7 +142,7 @@ func (r *rack) planWipe(ctx context.Context, o upgrade.Options, request web.Wipe
 	r.exchange()
 	request.Cluster, request.Node = "prod", r.shelf.node
 	r.shelf.named, r.disruption = request.Disks, upgrade.DisruptionNone
-	wipe, err := cluster.NewWipe(r.reach(ctx), r.clusterOptions(o), request)
+	wipe, err := cluster.NewWipe(ctx, r.clusterOptions(o), request)
 	if err != nil {
 		return nil, web.WipePlan{}, err
 	}
@@ -175,7 +175,7 @@ func (r *rack) resume(ctx context.Context, o upgrade.Options) error {
 	r.shelf.named, r.disruption = nil, upgrade.DisruptionReboot
 	options := r.clusterOptions(o)
 	options.Request = web.UpgradeRequest{Cluster: "prod", Continue: true}
-	u, err := cluster.New(r.reach(ctx), options)
+	u, err := cluster.New(ctx, options)
 	if err != nil {
 		return err
 	}

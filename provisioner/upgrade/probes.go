@@ -16,17 +16,6 @@ import (
 
 // A running node needs no registry, no name server and no client of its kubelet for a while. So a change of these is probed.
 
-// networkProber is a Talos that can make a node use its registries and its resolver.
-type networkProber interface {
-	ProbeRegistries(ctx context.Context, host string, timeout time.Duration) (map[string]error, error)
-	ProbeResolver(ctx context.Context, host string, timeout time.Duration) error
-}
-
-// kubeletProber is a Kubernetes whose API server can call a kubelet, as it does for `kubectl logs`.
-type kubeletProber interface {
-	ProbeKubelet(ctx context.Context, node string) error
-}
-
 const (
 	probePull, probeResolve, probeKubelet = "pull from ", "resolve names", "serve its kubelet API"
 	// probeAttempts is how often in a row a probe must fail.
@@ -70,14 +59,13 @@ func (p *probes) uses(observer machineconfig.Observer) bool {
 // probe runs the probes of the change's observers, and returns their results by name.
 func (n *node) probe(ctx context.Context, p *probes, host string) map[string]error {
 	results := map[string]error{}
-	talos, able := n.r.o.Talos.(networkProber)
-	if able && p.uses(machineconfig.ObserveResolver) {
-		if results[probeResolve] = talos.ProbeResolver(ctx, host, p.timeout); results[probeResolve] != nil && slices.Contains(p.passed, probeResolve) {
+	if p.uses(machineconfig.ObserveResolver) {
+		if results[probeResolve] = n.r.talos.ProbeResolver(ctx, host, p.timeout); results[probeResolve] != nil && slices.Contains(p.passed, probeResolve) {
 			return results // the pulls would only run into their timeout
 		}
 	}
-	if able && (p.uses(machineconfig.ObservePull) || p.uses(machineconfig.ObserveResolver)) {
-		pulls, err := talos.ProbeRegistries(ctx, host, p.timeout)
+	if p.uses(machineconfig.ObservePull) || p.uses(machineconfig.ObserveResolver) {
+		pulls, err := n.r.talos.ProbeRegistries(ctx, host, p.timeout)
 		for registry, err := range pulls {
 			results[probePull+registry] = err
 		}
@@ -85,20 +73,20 @@ func (n *node) probe(ctx context.Context, p *probes, host string) map[string]err
 			results[probePull+"any registry"] = err
 		}
 	}
-	if api, able := n.r.o.Kubernetes.(kubeletProber); able && p.uses(machineconfig.ObserveKubelet) {
-		results[probeKubelet] = n.callKubelet(ctx, api, host)
+	if p.uses(machineconfig.ObserveKubelet) {
+		results[probeKubelet] = n.callKubelet(ctx, host)
 	}
 	return results
 }
 
-func (n *node) callKubelet(ctx context.Context, api kubeletProber, host string) error {
+func (n *node) callKubelet(ctx context.Context, host string) error {
 	seen := n.r.inspect(ctx, host)
 	if seen.Kubernetes.Name == "" {
 		return cmp.Or(seen.Err, errors.New("it does not report the name of its Node"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
 	defer cancel()
-	return api.ProbeKubelet(ctx, seen.Kubernetes.Name)
+	return n.r.kubernetes.ProbeKubelet(ctx, seen.Kubernetes.Name)
 }
 
 // brokenProbe names what the node could do before its change, and cannot do now. final is true after several failures.

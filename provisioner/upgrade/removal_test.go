@@ -46,7 +46,7 @@ func TestI15ARemovalComparesItsDigestAgainUnderTheLocks(t *testing.T) {
 		r := w.inRack()
 		err := w.live(func(ctx context.Context) error {
 			request := web.RemovalRequest{Cluster: "prod", Node: "w-1", Digest: "of another installation"}
-			removal, err := cluster.NewRemoval(r.reach(ctx), r.clusterOptions(w.options("v1.13.9")), request, "mei")
+			removal, err := cluster.NewRemoval(ctx, r.clusterOptions(w.options("v1.13.9")), request, "mei")
 			if err != nil {
 				return err
 			}

@@ -17,13 +17,21 @@ import (
 	"sync/atomic"
 
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/util/adapt"
 )
 
 // Runner changes one cluster.
 type Runner struct {
 	o    Options
 	kind Change // nil until Plan or Run is called
+
+	// These have the calls of o.Talos, o.Kubernetes, o.Store and o.Configs that their released interfaces lack. restorer may be nil.
+	talos      rolloutapi.Talos
+	kubernetes rolloutapi.Kubernetes
+	orders     rolloutapi.OrderLog
+	restorer   restorer
 
 	// shown is the approval of the last result of Plan.
 	shown *approval.Plan
@@ -62,6 +70,8 @@ func New(o Options) (*Runner, error) {
 	}
 	return &Runner{
 		o: o, pulled: map[string]bool{}, roles: map[string]string{}, latest: map[string]Record{}, unavailable: map[string]bool{},
+		talos: rolloutapi.AdaptTalos(o.Talos), kubernetes: rolloutapi.AdaptKubernetes(o.Kubernetes),
+		orders: rolloutapi.AdaptStore(o.Store), restorer: adapt.Or[restorer](o.Configs, nil),
 	}, nil
 }
 

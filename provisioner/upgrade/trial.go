@@ -122,11 +122,10 @@ func (n *node) hosts() []string {
 // restore sends the node its previous config, unless it runs that. It returns errors.ErrUnsupported if only the timer may
 // change the node.
 func (n *node) restore(ctx context.Context, host string) error {
-	r, able := n.r.o.Configs.(restorer)
-	if !able || n.record.Previous == "" || n.r.requireNotHeld(ctx, n.record.Node) != nil {
+	if n.r.restorer == nil || n.record.Previous == "" || n.r.requireNotHeld(ctx, n.record.Node) != nil {
 		return errors.ErrUnsupported
 	}
-	return r.Restore(ctx, n.record, host)
+	return n.r.restorer.Restore(ctx, n.record, host)
 }
 
 // rollBack returns when the node has taken its previous config, or else when the timer has run out.

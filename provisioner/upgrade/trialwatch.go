@@ -15,11 +15,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// effectsReader is a Talos that reports what a node has made of its config.
-type effectsReader interface {
-	Effects(ctx context.Context, host string) (talos.Effects, error)
-}
-
 // trial is how a node was before its trial, which is only blamed for what it changes. A process that has not begun the
 // trial has none.
 type trial struct {
@@ -99,8 +94,8 @@ func watching(step handler) handler {
 			if t.before, err = n.r.effects(ctx, n.record.Host); err != nil {
 				return err
 			}
-			if r, able := n.r.o.Configs.(restorer); able {
-				n.record.Previous, err = r.Remember(ctx, n.record)
+			if n.r.restorer != nil {
+				n.record.Previous, err = n.r.restorer.Remember(ctx, n.record)
 			}
 			return err
 		})
@@ -116,13 +111,9 @@ func watching(step handler) handler {
 }
 
 func (r *Runner) effects(ctx context.Context, host string) (talos.Effects, error) {
-	reader, able := r.o.Talos.(effectsReader)
-	if !able {
-		return talos.Effects{}, nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
-	return reader.Effects(ctx, host)
+	return r.talos.Effects(ctx, host)
 }
 
 // diagnosis is one look at a node.
@@ -234,21 +225,15 @@ func (t *trial) unmountedVolume(now talos.Effects) string {
 	return ""
 }
 
-// mirrorReader is a Kubernetes that says why each mirror pod of a node is not ready, by the "namespace/name" of its static pod.
-type mirrorReader interface {
-	MirrorPods(ctx context.Context, node string) (map[string]string, error)
-}
-
 // addMirrorPods adds their readiness to the static pods of a worker. A pod has no mirror if admission refuses it, and runs
 // all the same.
 func (n *node) addMirrorPods(ctx context.Context, seen talos.Running, now talos.Effects) {
-	reader, able := n.r.o.Kubernetes.(mirrorReader)
-	if !able || n.record.Role == ControlPlane || len(now.Pods) == 0 {
+	if n.record.Role == ControlPlane || len(now.Pods) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
 	defer cancel()
-	mirrors, _ := reader.MirrorPods(ctx, seen.Kubernetes.Name) // the gate reports an API that does not respond
+	mirrors, _ := n.r.kubernetes.MirrorPods(ctx, seen.Kubernetes.Name) // the gate reports an API that does not respond
 	for name, pod := range now.Pods {
 		if reason := mirrors[name]; reason != "" {
 			pod.Ready, pod.Reason = false, reason

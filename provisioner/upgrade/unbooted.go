@@ -17,23 +17,12 @@ import (
 // one is the version that runs, and the only one that a failed boot can roll back to. So a node gets at most one
 // installation between two boots.
 
-// orderLog is a Store that remembers the last order to install for each host. Unlike a Record, a note outlasts its run.
-type orderLog interface {
-	// InstallOrders returns the notes by host.
-	InstallOrders(ctx context.Context) (map[string]record.InstallOrder, error)
-	NoteInstallOrder(ctx context.Context, order record.InstallOrder) error
-}
-
 // foreignImage stands for the image of an installer that somebody else has started.
 const foreignImage = "an unknown image"
 
 // installOrders returns no notes if the store keeps none.
 func (r *Runner) installOrders(ctx context.Context) (map[string]record.InstallOrder, error) {
-	log, keeps := r.o.Store.(orderLog)
-	if !keeps {
-		return nil, nil
-	}
-	notes, err := log.InstallOrders(ctx)
+	notes, err := r.orders.InstallOrders(ctx)
 	if err != nil {
 		return nil, &lifecycle.StoreError{Err: err}
 	}
@@ -42,10 +31,8 @@ func (r *Runner) installOrders(ctx context.Context) (map[string]record.InstallOr
 
 // noteOrder stores the image that the node may have installed in a boot, or "" for none.
 func (n *node) noteOrder(ctx context.Context, bootID, image string) error {
-	if log, keeps := n.r.o.Store.(orderLog); keeps {
-		if err := log.NoteInstallOrder(context.WithoutCancel(ctx), record.InstallOrder{Host: n.record.Host, BootID: bootID, Image: image}); err != nil {
-			return &lifecycle.StoreError{Err: err}
-		}
+	if err := n.r.orders.NoteInstallOrder(context.WithoutCancel(ctx), record.InstallOrder{Host: n.record.Host, BootID: bootID, Image: image}); err != nil {
+		return &lifecycle.StoreError{Err: err}
 	}
 	n.ordered = image
 	return nil

@@ -11,21 +11,15 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// componentReader is a Talos that tells which images of Kubernetes a node runs.
-type componentReader interface {
-	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
-}
-
 // readStaticPods asks the control planes that need an upgrade of Talos for their images, because one may be pinned to
 // another version than the cluster's. Without an answer, the version of the API stands for them.
 func (r *Runner) readStaticPods(ctx context.Context, s Survey) {
-	reader, reads := r.o.Talos.(componentReader)
 	for i, m := range s.Machines {
-		if runs, known := m.version(); !reads || !known || m.Running.Role != ControlPlane || runs.compareMinor(r.o.Target) == 0 {
+		if runs, known := m.version(); !known || m.Running.Role != ControlPlane || runs.compareMinor(r.o.Target) == 0 {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
-		specs, _ := reader.Components(ctx, m.Host)
+		specs, _ := r.talos.Components(ctx, m.Host)
 		cancel()
 		s.Machines[i].staticPods = versions.Images{}
 		for _, c := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler} {

@@ -4,7 +4,10 @@ package clients
 
 import (
 	"context"
+	"io"
+	"time"
 
+	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/internal/safety/preflight"
@@ -14,20 +17,51 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// Talos asks and changes the nodes of one cluster. talos.Admin implements it.
+// Talos has every call that a job makes to the nodes of a cluster. talos.Admin implements it.
 type Talos interface {
 	upgrade.Talos
+	observation.Admin
+	drift.Reader
+	preflight.DiskClient
+	preflight.DiskResetter
 	preflight.EtcdRemover
+	preflight.Recoverer
 	preflight.Resetter
 	preflight.VolumeResetter
+
 	BootSettings(ctx context.Context, host string) (talos.BootSettings, error)
+	Reconfigure(ctx context.Context, host string, data []byte, mode talos.ApplyMode, undoAfter time.Duration) error
+	Effects(ctx context.Context, host string) (talos.Effects, error)
+	HasFile(ctx context.Context, host, path string) (bool, error)
+	ProbeRegistries(ctx context.Context, host string, timeout time.Duration) (map[string]error, error)
+	ProbeResolver(ctx context.Context, host string, timeout time.Duration) error
+	VIPs(ctx context.Context, host string) ([]talos.VIP, error)
+	ResignVIPs(ctx context.Context, host string) error
+
 	Kubeconfig(ctx context.Context, host string) ([]byte, error)
+	KubernetesCAs(ctx context.Context, host string) ([]byte, error)
 	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
 	SetComponent(ctx context.Context, host string, component talos.Component, image string) error
 	PullComponent(ctx context.Context, host string, component talos.Component, image string, progress func(string)) error
-	VIPs(ctx context.Context, host string) ([]talos.VIP, error)
-	ResignVIPs(ctx context.Context, host string) error
 	Manifests(ctx context.Context, host string) ([]map[string]any, error)
+	RestartKubelet(ctx context.Context, host string) error
+
+	EtcdHasData(ctx context.Context, host string) (bool, error)
+	EtcdEmpty(ctx context.Context, host string) (bool, error)
+	EtcdSnapshot(ctx context.Context, host string, to io.Writer) error
+	EtcdDatabase(ctx context.Context, host string, to io.Writer) error
+	EtcdUpload(ctx context.Context, host string, snapshot io.Reader) error
+	EtcdDefragment(ctx context.Context, host string) error
+	EtcdDisarm(ctx context.Context, host string) error
+}
+
+// Kubernetes has every call that a rollout or a removal makes to the Kubernetes API. kubernetes.Upgrader implements it.
+type Kubernetes interface {
+	upgrade.Kubernetes
+	upgrade.DrainChecker
+	ProbeKubelet(ctx context.Context, node string) error
+	MirrorPods(ctx context.Context, node string) (map[string]string, error)
+	DeleteNode(ctx context.Context, name string) error
 }
 
 // Set has the clients of one upgrade or removal.
@@ -40,21 +74,7 @@ type Set struct {
 	// Observer returns a new observer that has only Probe, Admin and Config.
 	Observer func() *observation.Observer
 	// Kubernetes is nil if the API is to be reached with a kubeconfig.
-	Kubernetes upgrade.Kubernetes
+	Kubernetes Kubernetes
 	// Custom is nil if the checks and hooks are those of the configuration.
 	Custom upgrade.Custom
-}
-
-type key struct{}
-
-// With returns a context for work that uses other clients than the real ones. They travel in the
-// context because the options of that work are public.
-func With(ctx context.Context, s Set) context.Context { return context.WithValue(ctx, key{}, s) }
-
-// Of returns the clients of With, or else usual.
-func Of(ctx context.Context, usual Set) Set {
-	if s, replaced := ctx.Value(key{}).(Set); replaced {
-		return s
-	}
-	return usual
 }

@@ -52,8 +52,9 @@ func TestSilentNodesDelayAKubernetesClientOnlyIfNoControlPlaneAnswers(t *testing
 				tree.Nodes = append(tree.Nodes, inventory.Node{Cluster: "demo", Name: fmt.Sprint("node-", i), IP: fmt.Sprint("host-", i), Labels: map[string]string{"role": role}})
 			}
 			fake := oneAnswers{host: c.answering, calls: &atomic.Int64{}}
-			ctx := clients.With(t.Context(), clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return fake }})
-			cluster := New(ctx, Options{Name: "demo", Tree: tree, Access: func(inventory.Node) (*talos.Access, error) { return &talos.Access{}, nil }})
+			ctx := t.Context()
+			set := clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return fake }}
+			cluster := New(Options{Simulated: &set, Name: "demo", Tree: tree, Access: func(inventory.Node) (*talos.Access, error) { return &talos.Access{}, nil }})
 			began := time.Now()
 			_, err := cluster.KubernetesWithin(ctx, timeout)
 			if took := time.Since(began); (err == nil) != (c.answering != "") || took != c.took || fake.calls.Load() > c.calls {

@@ -45,6 +45,8 @@ type Options struct {
 	// Publish gets every event after it was stored.
 	Publish func(store.Event)
 	Log     *slog.Logger
+	// Simulated replaces the clients that use the network. It is nil outside tests.
+	Simulated *clients.Set
 }
 
 // Cluster is a handle for one piece of work. It is safe for concurrent use.
@@ -66,11 +68,14 @@ type Cluster struct {
 	moved map[string]string
 }
 
-// New contacts nothing. ctx may carry the clients of a test: see clients.With.
-func New(ctx context.Context, o Options) *Cluster {
+// New contacts nothing.
+func New(o Options) *Cluster {
 	o.Tree = o.withStandIns(o.Tree)
 	c := &Cluster{Options: o, Fleet: observation.NewFleet(o.Tree.Nodes), moved: map[string]string{}}
-	c.Clients = clients.Of(ctx, c.networkClients())
+	c.Clients = c.networkClients()
+	if o.Simulated != nil {
+		c.Clients = *o.Simulated
+	}
 	return c
 }
 

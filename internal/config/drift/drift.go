@@ -10,14 +10,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/util/memo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Reader reads the configs of a running node. talos.Admin implements it.
 type Reader interface {
 	Configs(ctx context.Context, host string) (active, stored []byte, err error)
+	Inspect(ctx context.Context, host string) talos.Running
+	Hardware(ctx context.Context, host string) (canonical.Hardware, error)
 }
 
 // Node is how one node differs.

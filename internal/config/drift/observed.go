@@ -10,18 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/talos"
 )
-
-// inspector is a Reader that can ask a node about itself.
-type inspector interface {
-	Inspect(ctx context.Context, host string) talos.Running
-}
-
-// hardwareReader is a Reader that can list the links, disks and volumes of a node.
-type hardwareReader interface {
-	Hardware(ctx context.Context, host string) (canonical.Hardware, error)
-}
 
 // observed is what the effect of a change may depend on, although no config states it.
 type observed struct {
@@ -40,8 +29,8 @@ func (o observed) of(active machineconfig.Config) machineconfig.Config {
 // observe only asks the node if a difference depends on it: the wanted config pins a hostname where the active one has
 // none, or it has a change that newer versions of Talos make without a reboot, or a selector that may select the same.
 func (d Node) observe(ctx context.Context, r Reader, host string) (seen observed, err error) {
-	if node, able := r.(hardwareReader); able && d.NeedsHardware() {
-		hw, err := node.Hardware(ctx, host)
+	if d.NeedsHardware() {
+		hw, err := r.Hardware(ctx, host)
 		if err != nil { // otherwise a plan and its rollout could disagree about what breaks (I14)
 			return seen, fmt.Errorf("evaluate the selectors of its machine config: %w", err)
 		}
@@ -49,11 +38,10 @@ func (d Node) observe(ctx context.Context, r Reader, host string) (seen observed
 	}
 	pins := d.Active.Hostname() == "" && d.Whole.Hostname() != "" && slices.Contains(d.Breaks(), machineconfig.BreaksHostname)
 	versioned := d.NeedsVersion()
-	node, able := r.(inspector)
-	if !able || !pins && !versioned {
+	if !pins && !versioned {
 		return seen, nil
 	}
-	running := node.Inspect(ctx, host)
+	running := r.Inspect(ctx, host)
 	if versioned && running.Version == "" { // otherwise a plan and its rollout could disagree about the reboot (I14)
 		return seen, fmt.Errorf("read its Talos version: %w", cmp.Or(running.Err, errors.New("it reports none")))
 	}

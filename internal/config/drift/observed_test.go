@@ -108,3 +108,11 @@ func TestI14TheHardwareIsOnlyReadForAChangedSelectorAndMustThenBeKnown(t *testin
 		}
 	}
 }
+
+func (leased) Hardware(context.Context, string) (canonical.Hardware, error) {
+	return canonical.Hardware{}, errors.ErrUnsupported
+}
+
+func (installed) Inspect(context.Context, string) talos.Running {
+	return talos.Running{Version: "v1.13.9"}
+}

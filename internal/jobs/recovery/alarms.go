@@ -56,7 +56,7 @@ func (r *Restore) retry(ctx context.Context, attempt func(context.Context) error
 // clearAlarms disarms etcd's alarms the first time it finds any. After that, it returns an *alarmError for them.
 func (r *Restore) clearAlarms(ctx context.Context) error {
 	first := r.first()
-	client := r.client(first.Node)
+	client := r.cluster.Talos(first.Node)
 	alarms, err := client.EtcdAlarms(ctx, first.Host)
 	if err != nil || len(alarms) == 0 {
 		return err
@@ -85,7 +85,7 @@ func (r *Restore) clearAlarms(ctx context.Context) error {
 // service, a control plane finds the members to join through the Kubernetes API (NewClientFromControlPlaneIPs in Talos).
 func (r *Restore) disarmCorruptEarly(ctx context.Context) {
 	first := r.first()
-	alarms, _ := r.client(first.Node).EtcdAlarms(ctx, first.Host) // the next step reports errors
+	alarms, _ := r.cluster.Talos(first.Node).EtcdAlarms(ctx, first.Host) // the next step reports errors
 	if len(alarms) > 0 && !slices.ContainsFunc(alarms, func(a talos.Alarm) bool { return a.Type != talos.AlarmCorrupt }) {
 		_ = r.clearAlarms(ctx)
 	}
@@ -96,7 +96,7 @@ func (r *Restore) defragment(ctx context.Context) error {
 		if err := r.tell(lifecycle.Verifying, "etcd has the alarm "+talos.AlarmNoSpace+": defragmenting "+p.Node.Name); err != nil {
 			return err
 		}
-		if err := r.client(p.Node).EtcdDefragment(ctx, p.Host); err != nil {
+		if err := r.cluster.Talos(p.Node).EtcdDefragment(ctx, p.Host); err != nil {
 			return fmt.Errorf("%s: %w", p.Node.Name, err)
 		}
 	}

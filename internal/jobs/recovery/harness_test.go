@@ -192,7 +192,7 @@ func (s *site) newRestore(ctx context.Context, request web.RestoreRequest) *Rest
 		request.Identities = web.Identities(s.key)
 	}
 	api := talosAPI{site: s}
-	cluster := live.New(clients.With(ctx, clients.Set{
+	simulated := &clients.Set{
 		Dial: func(_ context.Context, n inventory.Node) (power.Client, error) {
 			return bmcAPI{site: s, host: n.IP}, nil
 		},
@@ -203,8 +203,10 @@ func (s *site) newRestore(ctx context.Context, request web.RestoreRequest) *Rest
 				Config: func(inventory.Node) (machineconfig.Config, bool) { return machineconfig.Config{}, false },
 			}
 		},
-	}), live.Options{
-		Name: "prod", Inventory: s.folder, Tree: s.tree, State: s.state, Poll: 5 * time.Second, Log: slog.New(slog.DiscardHandler),
+	}
+	cluster := live.New(live.Options{
+		Simulated: simulated,
+		Name:      "prod", Inventory: s.folder, Tree: s.tree, State: s.state, Poll: 5 * time.Second, Log: slog.New(slog.DiscardHandler),
 		Access: func(inventory.Node) (*talos.Access, error) { return &talos.Access{}, nil }, Publish: func(e store.Event) { s.events = append(s.events, e); s.step() },
 	})
 	r, err := New(cluster, Options{Request: request, By: "ada", Backups: s.backups, RebootTimeout: 20 * time.Minute, VerifyTimeout: 10 * time.Minute, Grace: 90 * time.Second})

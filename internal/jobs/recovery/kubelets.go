@@ -70,7 +70,7 @@ func (r *Restore) restartKubelet(ctx context.Context, n inventory.Node) error {
 	if known.Hold != nil {
 		return errors.New("it is on hold")
 	}
-	client := r.client(n)
+	client := r.cluster.Talos(n)
 	wasUp := client.Inspect(ctx, n.IP).KubeletUp
 	if err := client.RestartKubelet(ctx, n.IP); err != nil || !wasUp {
 		return err
@@ -88,7 +88,7 @@ func (r *Restore) restartKubelet(ctx context.Context, n inventory.Node) error {
 func (r *Restore) runningNodes(ctx context.Context) map[string]bool {
 	running := map[string]bool{}
 	for _, name := range callEach(r.cluster.Members(), func(n inventory.Node) string {
-		if seen := r.client(n).Inspect(ctx, n.IP); seen.KubeletUp && !r.staleKubelets[n.Name] {
+		if seen := r.cluster.Talos(n).Inspect(ctx, n.IP); seen.KubeletUp && !r.staleKubelets[n.Name] {
 			return cmp.Or(seen.Kubernetes.Name, seen.Hostname)
 		}
 		return ""

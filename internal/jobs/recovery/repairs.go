@@ -142,7 +142,7 @@ func (r *Restore) restartPods(ctx context.Context, api kubernetesAPI) error {
 func (r *Restore) checkPublishedCA(ctx context.Context, api kubernetesAPI) error {
 	var failures []error
 	for _, p := range r.taking() {
-		cas, err := r.client(p.Node).KubernetesCAs(ctx, p.Host)
+		cas, err := r.cluster.Talos(p.Node).KubernetesCAs(ctx, p.Host)
 		if err == nil {
 			err = api.PublishesCA(ctx, cas) // it reads the first, which issues
 		}

@@ -15,14 +15,11 @@ import (
 
 	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/backup/agekeys"
-	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/internal/cluster/restore"
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/safety/approval"
-	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
-	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -72,28 +69,6 @@ type Restore struct {
 	connect func(context.Context) (kubernetesAPI, error)
 }
 
-// restoreClient has the calls of a restore. talos.Admin implements it.
-type restoreClient interface {
-	clients.Talos
-	backup.Snapshotter
-	preflight.VolumeResetter
-	preflight.Recoverer
-	observation.VolumeLister
-	EtcdHasData(ctx context.Context, host string) (bool, error)
-	EtcdEmpty(ctx context.Context, host string) (bool, error)
-	EtcdDatabase(ctx context.Context, host string, to io.Writer) error
-	EtcdUpload(ctx context.Context, host string, snapshot io.Reader) error
-	EtcdDefragment(ctx context.Context, host string) error
-	EtcdDisarm(ctx context.Context, host string) error
-	KubernetesCAs(ctx context.Context, host string) ([]byte, error)
-	RestartKubelet(ctx context.Context, host string) error
-}
-
-func (r *Restore) client(n inventory.Node) restoreClient {
-	client, _ := r.cluster.Talos(n).(restoreClient) // New has checked it
-	return client
-}
-
 // New checks the request against the inventory. It contacts nothing.
 func New(cluster *live.Cluster, o Options) (*Restore, error) {
 	r := &Restore{Options: o, id: lifecycle.NewRunID(time.Now()), cluster: cluster, unsuspend: func() error { return nil }}
@@ -106,9 +81,6 @@ func New(cluster *live.Cluster, o Options) (*Restore, error) {
 	nodes := cluster.Nodes()
 	if len(nodes) == 0 {
 		return nil, web.NotFound("the inventory has no cluster %s", cluster.Name)
-	}
-	if r.client(nodes[0]) == nil {
-		return nil, fmt.Errorf("restore %s: %w", cluster.Name, errors.ErrUnsupported)
 	}
 	if err := cluster.CheckAccess(nodes...); err != nil {
 		return nil, web.Invalid(err, "")

@@ -93,7 +93,7 @@ func (r *Restore) reviewRotations(ctx context.Context, location string, c etcdsn
 // acceptsPublishedCA asks the first control plane that responds. Without one, the restore is refused anyway.
 func (r *Restore) acceptsPublishedCA(ctx context.Context, c etcdsnapshot.Contents) bool {
 	for _, p := range r.taking() {
-		if cas, err := r.client(p.Node).KubernetesCAs(ctx, p.Host); err == nil {
+		if cas, err := r.cluster.Talos(p.Node).KubernetesCAs(ctx, p.Host); err == nil {
 			return c.PublishesCA(cas)
 		}
 	}

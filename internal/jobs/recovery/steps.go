@@ -66,7 +66,7 @@ func (r *Restore) saveRemains(ctx context.Context) error {
 		return err
 	}
 	for _, p := range r.unsaved() {
-		client, name := r.client(p.Node), p.Node.Name
+		client, name := r.cluster.Talos(p.Node), p.Node.Name
 		copies := []func(context.Context, string, io.Writer) error{client.EtcdDatabase}
 		if p.Running.Etcd.State == "Running" { // its file may change during a copy
 			copies = slices.Insert(copies, 0, client.EtcdSnapshot)
@@ -135,7 +135,7 @@ func (r *Restore) orderWipes(ctx context.Context, permits []preflight.Permit) (r
 	errs := make([]error, len(permits))
 	var orders sync.WaitGroup
 	for i, permit := range permits {
-		client := r.client(permit.Machine().Node)
+		client := r.cluster.Talos(permit.Machine().Node)
 		orders.Go(func() {
 			if err := permit.WipeEtcd(ctx, client); !errors.Is(err, talos.ErrOutcomeUnknown) {
 				errs[i] = err
@@ -175,7 +175,7 @@ func (r *Restore) permit(ctx context.Context, p plane, action preflight.Action, 
 func (r *Restore) newestNodes(ctx context.Context) []inventory.Node {
 	current := r.cluster
 	if !current.Follows() {
-		current = live.New(ctx, current.Options)
+		current = live.New(current.Options)
 		current.Reload(ctx)
 	}
 	tree, _ := current.NewestTree()
@@ -189,7 +189,7 @@ func (r *Restore) awaitEach(ctx context.Context, limit time.Duration, state life
 	late := r.cluster.Await(ctx, limit, func(ctx context.Context) (string, error) {
 		var all []string
 		for _, p := range r.taking() {
-			waits, running := "does not respond", r.client(p.Node).Inspect(ctx, p.Host)
+			waits, running := "does not respond", r.cluster.Talos(p.Node).Inspect(ctx, p.Host)
 			if running.Reached {
 				waits = look(ctx, p, running)
 			}
@@ -240,7 +240,7 @@ func (r *Restore) awaitEmpty(ctx context.Context) error {
 func (r *Restore) awaitReboots(ctx context.Context) ([]plane, error) {
 	filled := map[string]bool{}
 	err := r.awaitEach(ctx, r.RebootTimeout, lifecycle.Rebooting, func(ctx context.Context, p plane, running talos.Running) string {
-		client := r.client(p.Node)
+		client := r.cluster.Talos(p.Node)
 		if goesDown(running) || running.BootID == "" || r.wipes(p) && running.BootID == r.record.Wiped[p.Node.Name] {
 			return "has not rebooted yet"
 		}
@@ -258,7 +258,7 @@ func (r *Restore) awaitReboots(ctx context.Context) ([]plane, error) {
 // recoverFirst uploads the snapshot, proves once more that no other etcd can exist, and bootstraps from it.
 func (r *Restore) recoverFirst(ctx context.Context) error {
 	first := r.first()
-	client := r.client(first.Node)
+	client := r.cluster.Talos(first.Node)
 	// Talos answers the order before it restores. A second upload would truncate the file that it is reading.
 	if grace := time.Until(r.record.Recovered.Add(r.Grace)); grace > 0 && r.cluster.Await(ctx, grace, func(ctx context.Context) (string, error) {
 		has, err := client.EtcdHasData(ctx, first.Host)
@@ -294,7 +294,7 @@ func (r *Restore) permitRecovery(ctx context.Context, name string) (preflight.Pe
 	}
 	var first plane
 	for _, p := range planesThat(planes, plane.takesPart) {
-		if empty, err := r.client(p.Node).EtcdEmpty(ctx, p.Host); !empty {
+		if empty, err := r.cluster.Talos(p.Node).EtcdEmpty(ctx, p.Host); !empty {
 			return preflight.Permit{}, errors.Join(fmt.Errorf("cannot verify that etcd on %s has no data", p.Node.Name), err)
 		}
 		if p.Node.Name == name {
@@ -315,14 +315,14 @@ func (r *Restore) awaitMembers(ctx context.Context) error {
 		if running.Etcd.State != "Running" {
 			return "has not started etcd yet"
 		}
-		own, err := r.client(p.Node).EtcdStatus(ctx, p.Host)
+		own, err := r.cluster.Talos(p.Node).EtcdStatus(ctx, p.Host)
 		if err != nil || own.Leader == 0 || own.Learner {
 			return "is not a voting member yet"
 		}
 		if p.Node.Name == first.Node.Name {
 			r.disarmCorruptEarly(ctx)
 		}
-		members, _ := r.client(first.Node).EtcdMembers(ctx, first.Host) // it is asked again
+		members, _ := r.cluster.Talos(first.Node).EtcdMembers(ctx, first.Host) // it is asked again
 		if !slices.ContainsFunc(members, func(m talos.Member) bool { return m.ID == own.MemberID && !m.Learner }) {
 			return "is not a voting member yet"
 		}

@@ -85,14 +85,14 @@ func (r *Restore) classify(ctx context.Context, m *observation.Machine) plane {
 	case m.System == observation.Configured && wiped && goesDown(m.Running):
 		p.state = planeRebooting
 	case m.System == observation.Configured:
-		switch has, err := r.client(m.Node).EtcdHasData(ctx, m.Host); {
+		switch has, err := r.cluster.Talos(m.Node).EtcdHasData(ctx, m.Host); {
 		case err == nil && !has:
 			p.state = planeEmpty
 		case err != nil && wiped:
 			p.state = planeRebooting
 		default: // also if it cannot tell (I14)
 			p.state, p.quorum = planeHasData, r.hasLeader(ctx, m)
-			m.Volumes, m.VolumesErr = observation.ReadVolumes(ctx, r.client(m.Node), m.Host)
+			m.Volumes, m.VolumesErr = observation.ReadVolumes(ctx, r.cluster.Talos(m.Node), m.Host)
 		}
 	case !m.RunsConfig() && slices.Contains(r.record.Lost, name):
 		p.state = planeLost
@@ -115,7 +115,7 @@ func (r *Restore) hasLeader(ctx context.Context, m *observation.Machine) bool {
 	if m.Running.Etcd.State != "Running" {
 		return false
 	}
-	status, err := r.client(m.Node).EtcdStatus(ctx, m.Host)
+	status, err := r.cluster.Talos(m.Node).EtcdStatus(ctx, m.Host)
 	return status.Leader != 0 || err != nil && m.Running.Etcd.Healthy
 }
 

@@ -20,8 +20,6 @@ type talosAPI struct {
 	site *site
 }
 
-var _ restoreClient = talosAPI{}
-
 func (a talosAPI) probe(ctx context.Context, host string) talos.Observation {
 	return talos.Observation{State: a.Inspect(ctx, host).State}
 }
@@ -175,3 +173,7 @@ func (a talosAPI) EtcdDisarm(ctx context.Context, host string) error {
 		return nil
 	})
 }
+
+func (talosAPI) Endpoints() []string { return nil }
+
+func (talosAPI) Members(context.Context, string) ([]talos.ClusterMember, error) { return nil, nil }

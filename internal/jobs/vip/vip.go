@@ -25,8 +25,6 @@ type Node interface {
 	ResignVIPs(ctx context.Context, host string) error
 }
 
-var _ Node = talos.Admin{}
-
 // Held reports whether a node holds one of its VIPs.
 func Held(vips []talos.VIP) bool {
 	return slices.ContainsFunc(vips, func(v talos.VIP) bool { return v.Held })

@@ -22,15 +22,12 @@ import (
 type Admin interface {
 	Inspect(ctx context.Context, host string) talos.Running
 	upgrade.EtcdAPI
-}
-
-// memberLister is an Admin that can ask a cluster for its members.
-type memberLister interface {
 	Endpoints() []string
 	Members(ctx context.Context, host string) ([]talos.ClusterMember, error)
+	Disks(ctx context.Context, host string) ([]talos.Disk, error)
+	Volumes(ctx context.Context, host string) ([]talos.Volume, error)
+	HostData(ctx context.Context, host string) ([]string, error)
 }
-
-var _ memberLister = talos.Admin{}
 
 // Identify asks the BMC of a node for its machine.
 type Identify func(context.Context, inventory.Node) (bmc.Identity, error)

@@ -120,3 +120,9 @@ func TestI11AnUnprovenMachineWithoutABMCIsRememberedByItsFile(t *testing.T) {
 		t.Error("want that the machine counts as installed under another name, and the next board of its chassis does not")
 	}
 }
+
+func (answering) Endpoints() []string { return nil }
+
+func (answering) Members(context.Context, string) ([]talos.ClusterMember, error) { return nil, nil }
+
+func (answering) Volumes(context.Context, string) ([]talos.Volume, error) { return nil, nil }

@@ -87,8 +87,8 @@ type rosterCache struct {
 
 // roster returns the members of a node's cluster.
 func (o *Observer) roster(ctx context.Context, n inventory.Node) roster {
-	lister, lists := o.Admin(n).(memberLister)
-	if !lists {
+	lister := o.Admin(n)
+	if lister == nil {
 		return roster{}
 	}
 	o.mu.Lock()
@@ -122,7 +122,7 @@ const maxSeeds = 8
 
 // seeds returns where a cluster is asked: at the endpoints of its talosconfig, and at some of its nodes,
 // control planes first.
-func (o *Observer) seeds(cluster string, lister memberLister) []string {
+func (o *Observer) seeds(cluster string, lister Admin) []string {
 	var first, rest []string
 	for _, n := range o.Fleet.cluster(cluster) {
 		switch host := cmp.Or(n.IP, o.Known.Find(n, identity.Facts{}).Address); {
@@ -138,7 +138,7 @@ func (o *Observer) seeds(cluster string, lister memberLister) []string {
 }
 
 // listMembers joins the lists of all seeds that answer.
-func (o *Observer) listMembers(ctx context.Context, lister memberLister, seeds []string) []member {
+func (o *Observer) listMembers(ctx context.Context, lister Admin, seeds []string) []member {
 	lists := make([][]talos.ClusterMember, len(seeds))
 	_ = each(ctx, seeds, func(i int, host string) error { // the caller looks at ctx
 		if o.Probe(ctx, host).State == talos.Configured { // it gives up sooner

@@ -25,11 +25,6 @@ type DiskProber interface {
 	WipeDisks(ctx context.Context, host string, w talos.DiskWipe, confirm func(talos.Observation) error) error
 }
 
-var (
-	_ DiskClient   = talos.Admin{}
-	_ DiskResetter = talos.Admin{}
-)
-
 // InMaintenance returns a client that wipes only a machine that confirm accepts (I5).
 func InMaintenance(prober DiskProber, confirm func(talos.Observation) error) DiskClient {
 	return maintenanceDisks{prober, confirm}

@@ -56,3 +56,9 @@ func TestI1ANodeIDFromTheStateDoesNotVouchForABMC(t *testing.T) {
 		t.Error("the node ID identifies a node with a BMC")
 	}
 }
+
+func (withNodeID) Endpoints() []string { return nil }
+
+func (withNodeID) Members(context.Context, string) ([]talos.ClusterMember, error) { return nil, nil }
+
+func (withNodeID) Volumes(context.Context, string) ([]talos.Volume, error) { return nil, nil }

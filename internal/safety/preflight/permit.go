@@ -76,14 +76,8 @@ func (p Permit) Covers(e Effect) error {
 // Resetter resets the node at a host.
 type Resetter interface {
 	Reset(ctx context.Context, host string) error
-}
-
-// rebooter is a Resetter that can leave the machine on.
-type rebooter interface {
 	ResetAndReboot(ctx context.Context, host string) error
 }
-
-var _ rebooter = talos.Admin{}
 
 // Reset lets the machine wipe the disks with its system volumes, and switch itself off. One that must
 // never be off reboots instead.
@@ -97,10 +91,7 @@ func (p Permit) Reset(ctx context.Context, node Resetter) error {
 	if !p.machine.Node.BMC.NeverOff {
 		return node.Reset(ctx, p.machine.Host)
 	}
-	if node, can := node.(rebooter); can {
-		return node.ResetAndReboot(ctx, p.machine.Host)
-	}
-	return fmt.Errorf("reset %s without powering it off: %w", p.machine.Node.Name, errors.ErrUnsupported)
+	return node.ResetAndReboot(ctx, p.machine.Host)
 }
 
 // EtcdRemover asks the etcd member on a host to remove another member.

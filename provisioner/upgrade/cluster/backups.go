@@ -17,7 +17,7 @@ type Backups struct{ etcd backup.Etcd }
 
 // NewBackups returns a web.ErrInvalid if no storage is configured. It contacts nothing.
 func NewBackups(ctx context.Context, o Options) (*Backups, error) {
-	c := o.handle(ctx)
+	c := o.handle()
 	repository, err := o.repository(c)
 	if err != nil {
 		return nil, web.Invalid(err, "")
@@ -30,7 +30,7 @@ func NewBackups(ctx context.Context, o Options) (*Backups, error) {
 
 // VerifyFile is Backups.Verify for a request with an absolute path. It needs no backup storage.
 func VerifyFile(ctx context.Context, o Options, r web.VerifyRequest) (web.VerifiedSnapshot, error) {
-	c := o.handle(ctx)
+	c := o.handle()
 	repository, err := o.repository(c)
 	if err != nil {
 		return web.VerifiedSnapshot{}, web.Invalid(err, "")

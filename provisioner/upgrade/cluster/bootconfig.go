@@ -4,14 +4,13 @@ import (
 	"context"
 	"path/filepath"
 
-	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // BootConfig returns the config that a node stores for its next boot. Talos only reports one if it was stored since the last boot.
 func (t talosNodes) BootConfig(ctx context.Context, host string) (machineconfig.Config, error) {
-	reader, err := clientAs[drift.Reader](t, host)
+	reader, err := t.admin(host)
 	if err != nil {
 		return machineconfig.Config{}, err
 	}

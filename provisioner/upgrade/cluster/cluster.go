@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/jobs/rotate"
@@ -64,6 +65,8 @@ type Options struct {
 	// Publish gets every event after it was stored.
 	Publish func(store.Event)
 	Log     *slog.Logger
+	// Simulated replaces the clients that use the network. Only the tests of this module can set it.
+	Simulated *clients.Set
 
 	standIns []inventory.Node
 }
@@ -71,10 +74,10 @@ type Options struct {
 func (o Options) settingsFile() string { return cmp.Or(o.SettingsFile, "provision.yaml") }
 
 // handle returns a handle on the cluster of the request.
-func (o Options) handle(ctx context.Context) *live.Cluster {
-	return live.New(ctx, live.Options{
+func (o Options) handle() *live.Cluster {
+	return live.New(live.Options{
 		Name: o.Request.Cluster, Inventory: o.Inventory, Tree: o.Tree, StandIns: o.standIns, State: o.State, Access: o.Access, Dial: o.Dial, Leases: o.Leases,
-		KubeconfigFile: o.Kubeconfig, CallTimeout: o.Config.CallTimeout, Poll: o.Config.Poll, Publish: o.Publish, Log: o.Log,
+		KubeconfigFile: o.Kubeconfig, CallTimeout: o.Config.CallTimeout, Poll: o.Config.Poll, Publish: o.Publish, Log: o.Log, Simulated: o.Simulated,
 	})
 }
 
@@ -86,6 +89,8 @@ type Upgrade struct {
 	live  *live.Cluster
 	ctx   context.Context // ends when the cluster's Lease is lost
 	lost  context.CancelCauseFunc
+	// api is nil unless reachKubernetes has reached it.
+	api clients.Kubernetes
 	// software and target are what will run, and in which version.
 	software upgrade.Software
 	target   upgrade.Version
@@ -161,7 +166,7 @@ func New(ctx context.Context, o Options) (*Upgrade, error) {
 // newUpgrade only knows the cluster, and not the request.
 func newUpgrade(ctx context.Context, o Options) *Upgrade {
 	u := &Upgrade{
-		Options: o, asked: o.Request, live: o.handle(ctx), factsOfNode: map[string]identity.Facts{},
+		Options: o, asked: o.Request, live: o.handle(), factsOfNode: map[string]identity.Facts{},
 		effects: newEffects(o.State), manifestsFlag: components.Manifests(o.Request.Manifests),
 	}
 	u.ctx, u.lost = context.WithCancelCause(ctx)

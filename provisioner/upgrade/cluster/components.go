@@ -118,19 +118,11 @@ func (t talosNodes) Components(ctx context.Context, host string) (map[talos.Comp
 }
 
 func (t talosNodes) SetComponent(ctx context.Context, host string, component talos.Component, image string) error {
-	admin, err := t.admin(host)
-	if err != nil {
-		return err
-	}
-	return admin.SetComponent(ctx, host, component, image)
+	return t.call(host, func(admin clients.Talos) error { return admin.SetComponent(ctx, host, component, image) })
 }
 
 func (t talosNodes) PullComponent(ctx context.Context, host string, component talos.Component, image string, progress func(string)) error {
-	admin, err := t.admin(host)
-	if err != nil {
-		return err
-	}
-	return admin.PullComponent(ctx, host, component, image, progress)
+	return t.call(host, func(admin clients.Talos) error { return admin.PullComponent(ctx, host, component, image, progress) })
 }
 
 func (t talosNodes) Manifests(ctx context.Context, host string) ([]map[string]any, error) {

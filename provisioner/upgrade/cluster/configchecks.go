@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/inventory"
@@ -76,20 +77,14 @@ func (c *nodeConfigs) readPeers() (peers []machineconfig.Peer) {
 	return peers
 }
 
-// fileChecker is a client that can look for a file on a node. talos.Admin implements it.
-type fileChecker interface {
-	HasFile(ctx context.Context, host, path string) (bool, error)
-}
-
 // missingFiles finds the new entries of machine.files that need a file which the node lacks. Its boot would stop there.
-func missingFiles(ctx context.Context, admin configurer, name, host string, d drift.Node) (found []upgrade.Finding) {
-	checker, able := admin.(fileChecker)
-	if !able || !d.NeedsReboot() {
+func missingFiles(ctx context.Context, admin clients.Talos, name, host string, d drift.Node) (found []upgrade.Finding) {
+	if !d.NeedsReboot() {
 		return nil
 	}
 	required := d.RequiredFiles()
 	for _, entry := range slices.Sorted(maps.Keys(required)) {
-		switch has, err := checker.HasFile(ctx, host, required[entry]); {
+		switch has, err := admin.HasFile(ctx, host, required[entry]); {
 		case err != nil:
 			return []upgrade.Finding{upgrade.Find(upgrade.CodeConfigUnknown, name, "entry %d of machine.files cannot be checked: %v", entry, err)}
 		case !has:

@@ -26,8 +26,9 @@ func TestAConfigThatOverwritesAMissingFileIsRefusedBeforeTheReboot(t *testing.T)
 	t.Parallel()
 	for path, want := range map[string]upgrade.Code{"/etc/hosts": "", "/etc/hots": upgrade.CodeConfigInvalid, "/root/a": upgrade.CodeConfigUnknown} {
 		node := oneFile{&twoConfigs{active: []byte("machine: {type: worker}")}}
-		ctx := clients.With(t.Context(), clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return node }})
-		o := Options{Tree: &inventory.Tree{Nodes: []inventory.Node{{Cluster: "prod", Name: "w-1"}}}}
+		ctx := t.Context()
+		set := clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return node }}
+		o := Options{Simulated: &set, Tree: &inventory.Tree{Nodes: []inventory.Node{{Cluster: "prod", Name: "w-1"}}}}
 		o.Request.Cluster = "prod"
 		c := &nodeConfigs{u: newUpgrade(ctx, o), wanted: map[string]func() (machineconfig.Config, error){"w-1": func() (machineconfig.Config, error) {
 			return machineconfig.Parse([]byte("machine: {type: worker, files: [{op: overwrite, content: a, path: " + path + "}]}"))

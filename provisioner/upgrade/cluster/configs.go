@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/config/drift"
@@ -18,12 +19,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
-
-// configurer reads and changes the configs of running nodes. talos.Admin implements it.
-type configurer interface {
-	drift.Reader
-	Reconfigure(ctx context.Context, host string, data []byte, mode talos.ApplyMode, undoAfter time.Duration) error
-}
 
 // nodeConfigs gives a rollout the machine configs of the inventory. It makes each one once, so that a file that is
 // edited after the plan is never sent (I16).
@@ -69,7 +64,7 @@ func (u *Upgrade) newConfigs(ctx context.Context) (*nodeConfigs, error) {
 func hasConfig(n inventory.Node) bool { return n.MachineConfig != "" || n.GeneratesConfig() }
 
 // compare returns the client for a node, and how the node differs from the config with the digest.
-func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin configurer, found drift.Node, digest string, err error) {
+func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin clients.Talos, found drift.Node, digest string, err error) {
 	n, err := c.u.live.Node(name)
 	if err != nil || c.wanted[name] == nil {
 		return nil, found, "", cmp.Or(err, fmt.Errorf("the inventory has no machine config for %s", name))
@@ -80,10 +75,7 @@ func (c *nodeConfigs) compare(ctx context.Context, name, host string) (admin con
 	}
 	at := n
 	at.IP = host
-	admin, able := c.u.live.Talos(at).(configurer)
-	if !able {
-		return nil, found, "", talos.ErrNotSupported
-	}
+	admin = c.u.live.Talos(at)
 	found, err = drift.Of(ctx, admin, host, n, wanted)
 	return admin, found, wanted.Digest(), err
 }

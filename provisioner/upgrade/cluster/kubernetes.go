@@ -18,7 +18,9 @@ import (
 // reachKubernetes connects to the Kubernetes API and adds it to the options. If the API cannot be reached, the plan
 // says so, and reachKubernetes returns no error.
 func (u *Upgrade) reachKubernetes(ctx context.Context, o *upgrade.Options) error {
-	if o.Kubernetes = u.live.Clients.Kubernetes; o.Kubernetes != nil {
+	u.api = u.live.Clients.Kubernetes
+	if u.api != nil {
+		o.Kubernetes = u.api
 		return nil
 	}
 	cluster, err := u.connect(ctx)
@@ -32,6 +34,7 @@ func (u *Upgrade) reachKubernetes(ctx context.Context, o *upgrade.Options) error
 		return nil //nolint:nilerr // the plan reports it, with a hint
 	}
 	k := u.upgrader(cluster)
+	u.api = k
 	o.Kubernetes, o.Locks = k, []upgrade.Locker{k}
 	o.APIHost = u.apiHost(ctx, cluster.Endpoint())
 	return nil

@@ -126,7 +126,7 @@ func (j *nodeJob) preflightFindings(refusals ...preflight.Refusal) (found []upgr
 func (j *nodeJob) diskClient(m *observation.Machine) (client preflight.DiskClient) {
 	switch {
 	case m.System == observation.Configured:
-		client, _ = j.live.Talos(j.node).(preflight.DiskClient)
+		client = j.live.Talos(j.node)
 	case m.System == observation.Maintenance && j.live.Clients.Disks != nil:
 		client = preflight.InMaintenance(j.live.Clients.Disks, func(o talos.Observation) error { return j.live.ConfirmMachine(j.node, o.Facts) })
 	}
@@ -171,9 +171,5 @@ func (j *nodeJob) wipeInPlace(ctx context.Context, host string, consent prefligh
 
 // wipeInReset orders the reset of a permit that has data disks.
 func (j *nodeJob) wipeInReset(ctx context.Context, permit preflight.Permit) error {
-	client, able := j.live.Talos(j.node).(preflight.DiskResetter)
-	if !able {
-		return errors.ErrUnsupported
-	}
-	return j.diskJob().InReset(ctx, permit, client)
+	return j.diskJob().InReset(ctx, permit, j.live.Talos(j.node))
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/inventory"
@@ -33,6 +34,15 @@ func ask[T any](ctx context.Context, t talosNodes, host string, method func(clie
 		return *new(T), err
 	}
 	return method(admin, ctx, host)
+}
+
+// call is ask for a method without a result.
+func (t talosNodes) call(host string, method func(clients.Talos) error) error {
+	admin, err := t.admin(host)
+	if err != nil {
+		return err
+	}
+	return method(admin)
 }
 
 func (t talosNodes) Inspect(ctx context.Context, host string) talos.Running {
@@ -67,11 +77,7 @@ func (t talosNodes) EtcdAlarms(ctx context.Context, host string) ([]talos.Alarm,
 }
 
 func (t talosNodes) ForfeitLeadership(ctx context.Context, host string) error {
-	admin, err := t.admin(host)
-	if err != nil {
-		return err
-	}
-	return admin.ForfeitLeadership(ctx, host)
+	return t.call(host, func(admin clients.Talos) error { return admin.ForfeitLeadership(ctx, host) })
 }
 
 func (t talosNodes) Health(ctx context.Context, host string, request talos.HealthRequest, progress func(string)) error {
@@ -84,20 +90,36 @@ func (t talosNodes) Health(ctx context.Context, host string, request talos.Healt
 }
 
 func (t talosNodes) Upgrade(ctx context.Context, host string, request talos.UpgradeRequest) error {
-	admin, err := t.admin(host)
-	if err != nil {
-		return err
-	}
-	return admin.Upgrade(ctx, host, request)
+	return t.call(host, func(admin clients.Talos) error { return admin.Upgrade(ctx, host, request) })
 }
 
 func (t talosNodes) Reboot(ctx context.Context, host string, mode talos.RebootMode) error {
 	if t.u.orderReboot != nil {
 		return t.u.orderReboot()
 	}
+	return t.call(host, func(admin clients.Talos) error { return admin.Reboot(ctx, host, mode) })
+}
+
+func (t talosNodes) Effects(ctx context.Context, host string) (talos.Effects, error) {
+	return ask(ctx, t, host, clients.Talos.Effects)
+}
+
+func (t talosNodes) ProbeRegistries(ctx context.Context, host string, timeout time.Duration) (map[string]error, error) {
 	admin, err := t.admin(host)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return admin.Reboot(ctx, host, mode)
+	return admin.ProbeRegistries(ctx, host, timeout)
+}
+
+func (t talosNodes) ProbeResolver(ctx context.Context, host string, timeout time.Duration) error {
+	return t.call(host, func(admin clients.Talos) error { return admin.ProbeResolver(ctx, host, timeout) })
+}
+
+func (t talosNodes) EtcdDefragment(ctx context.Context, host string) error {
+	return t.call(host, func(admin clients.Talos) error { return admin.EtcdDefragment(ctx, host) })
+}
+
+func (t talosNodes) EtcdDisarm(ctx context.Context, host string) error {
+	return t.call(host, func(admin clients.Talos) error { return admin.EtcdDisarm(ctx, host) })
 }

@@ -52,11 +52,7 @@ func (c proposedConfigs) Drift(ctx context.Context, name, host, _ string) upgrad
 		return upgrade.Drift{}
 	}
 	inUse.IP = host
-	reader, reads := c.u.live.Talos(inUse).(drift.Reader)
-	if !reads {
-		return unknown(failed)
-	}
-	found, err := drift.Of(ctx, reader, host, proposed, wanted)
+	found, err := drift.Of(ctx, c.u.live.Talos(inUse), host, proposed, wanted)
 	if err != nil {
 		return unknown(failed)
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -69,12 +68,9 @@ func (r *Removal) lookAtNextBoot(ctx context.Context, s situation) (next unconfi
 	if slices.Contains(settings.Addresses, address) {
 		return next
 	}
-	next.staticAddress = true // an address of unknown origin may be static (I14)
-	if reader, reads := admin.(drift.Reader); reads {
-		active, _, err := reader.Configs(ctx, s.Host)
-		config, errParse := machineconfig.Parse(active)
-		next.staticAddress = err != nil || errParse != nil || slices.Contains(config.Addresses(), address)
-	}
+	active, _, err := admin.Configs(ctx, s.Host)
+	config, errParse := machineconfig.Parse(active)
+	next.staticAddress = err != nil || errParse != nil || slices.Contains(config.Addresses(), address) // an address of unknown origin may be static (I14)
 	return next
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/internal/safety/preflight"
-	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -153,20 +152,12 @@ func (r *Removal) switchOff(ctx context.Context, s situation) error {
 	return r.u.changePower(ctx, r.node, check, func(session *power.Session, permit preflight.Permit) error { return session.PowerOff(ctx, permit) })
 }
 
-// nodeDeleter is a Kubernetes API that was reached.
-type nodeDeleter interface {
-	DeleteNode(ctx context.Context, name string) error
-}
-
-var _ nodeDeleter = kubernetes.Upgrader{}
-
 func (r *Removal) deleteNode(ctx context.Context, s situation) error {
-	api, ok := r.options.Kubernetes.(nodeDeleter)
-	if !ok {
+	if r.u.api == nil {
 		return errors.New("cannot reach the Kubernetes API")
 	}
 	return r.live.Await(ctx, r.u.Config.GateTimeout, func(ctx context.Context) (string, error) {
-		return "", api.DeleteNode(ctx, s.object.Name)
+		return "", r.u.api.DeleteNode(ctx, s.object.Name)
 	})
 }
 

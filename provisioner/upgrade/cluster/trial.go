@@ -7,21 +7,10 @@ import (
 	"encoding/hex"
 	"errors"
 
+	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
-
-// Effects are empty if the client cannot tell.
-func (t talosNodes) Effects(ctx context.Context, host string) (talos.Effects, error) {
-	admin, err := t.admin(host)
-	reader, able := admin.(interface {
-		Effects(ctx context.Context, host string) (talos.Effects, error)
-	})
-	if err != nil || !able {
-		return talos.Effects{}, err
-	}
-	return reader.Effects(ctx, host)
-}
 
 // previousConfigs are those of a node before its trial. They are secret, and only kept in memory (I9). Talos only shows the
 // stored config if it has written one since its boot (controllers/config/acquire.go).
@@ -33,16 +22,13 @@ func digestOf(config []byte) string {
 }
 
 // read returns the client for a node at an address, and the node's configs.
-func (c *nodeConfigs) read(ctx context.Context, name, host string) (admin configurer, active, stored []byte, err error) {
+func (c *nodeConfigs) read(ctx context.Context, name, host string) (admin clients.Talos, active, stored []byte, err error) {
 	n, err := c.u.live.Node(name)
 	if err != nil {
 		return nil, nil, nil, err
 	}
 	n.IP = host
-	admin, able := c.u.live.Talos(n).(configurer)
-	if !able {
-		return nil, nil, nil, talos.ErrNotSupported
-	}
+	admin = c.u.live.Talos(n)
 	active, stored, err = admin.Configs(ctx, host)
 	return admin, active, stored, err
 }

@@ -45,8 +45,9 @@ func TestARollbackOnlyActivatesWhatWasActiveBefore(t *testing.T) {
 		"resumed, with a staged config": {[]byte("staged"), true, nil},
 	} {
 		node := &twoConfigs{active: []byte("old"), stored: tc.stored}
-		ctx := clients.With(t.Context(), clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return node }})
-		o := Options{Tree: &inventory.Tree{Nodes: []inventory.Node{{Cluster: "prod", Name: "w-1"}}}}
+		ctx := t.Context()
+		set := clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return node }}
+		o := Options{Simulated: &set, Tree: &inventory.Tree{Nodes: []inventory.Node{{Cluster: "prod", Name: "w-1"}}}}
 		o.Request.Cluster = "prod"
 		c, r := &nodeConfigs{u: newUpgrade(ctx, o)}, upgrade.Record{Node: "w-1"}
 		var err error

@@ -20,9 +20,5 @@ func (t talosNodes) HoldsVIP(ctx context.Context, host string) (bool, error) {
 }
 
 func (t talosNodes) MoveVIP(ctx context.Context, host string) error {
-	admin, err := t.admin(host)
-	if err != nil {
-		return err
-	}
-	return t.u.moveVIP(ctx, admin, host)
+	return t.call(host, func(admin clients.Talos) error { return t.u.moveVIP(ctx, admin, host) })
 }

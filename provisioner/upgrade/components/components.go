@@ -9,6 +9,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -56,6 +57,9 @@ type Options struct {
 type Runner struct {
 	*upgrade.Runner
 	o Options
+	// vips is o.Nodes, and syncer is o.API. Each is nil for a value of another program that lacks the methods.
+	vips   VIPMover
+	syncer ManifestSyncer
 	// rehearsal limits what a change of configs deletes. It is nil in an upgrade.
 	rehearsal *kubernetes.Rehearsal
 }
@@ -69,7 +73,7 @@ func New(o Options) (*Runner, error) {
 	if len(o.Releases) == 0 {
 		o.Releases = knownReleases
 	}
-	r := &Runner{}
+	r := newRunner(o)
 	o.Change = change{r}
 	base, err := upgrade.New(o.Options)
 	if err != nil {
@@ -108,3 +112,7 @@ var allComponents = slices.Concat(controlPlaneComponents, []talos.Component{talo
 // bootstrapManifests stands for the objects that Talos creates in every cluster. They are updated in the last turn of a
 // run, by one control plane.
 const bootstrapManifests talos.Component = upgrade.ComponentManifests
+
+func newRunner(o Options) *Runner {
+	return &Runner{o: o, vips: adapt.Or[VIPMover](o.Nodes, nil), syncer: adapt.Or[ManifestSyncer](o.API, nil)}
+}

@@ -27,7 +27,8 @@ func ForConfigs(o Options) (*ConfigRunner, error) {
 	if o.Nodes == nil || o.API == nil {
 		return nil, errors.New("a config change needs Nodes and API")
 	}
-	step := &Runner{rehearsal: &kubernetes.Rehearsal{}}
+	step := newRunner(o)
+	step.rehearsal = &kubernetes.Rehearsal{}
 	if o.Manifests != ManifestsSkip && !o.NoDrain {
 		o.ManifestStep = configStep{change{step}}
 	}

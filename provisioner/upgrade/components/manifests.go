@@ -37,9 +37,9 @@ func (r *Runner) syncManifests(ctx context.Context, host string, dryRun bool) (l
 	if o.Partial {
 		tell("nothing is pruned, because " + missing.Error() + "; `talosctl logs controller-runtime` on that node shows why")
 	}
-	switch syncer, ok := r.o.API.(ManifestSyncer); {
-	case ok:
-		err = syncer.SyncManifests(ctx, objects, o, tell)
+	switch {
+	case r.syncer != nil:
+		err = r.syncer.SyncManifests(ctx, objects, o, tell)
 	case o == kubernetes.SyncOptions{}:
 		err = r.o.API.ApplyManifests(ctx, objects, tell)
 	case o == kubernetes.SyncOptions{Partial: true}: // this API cannot apply without pruning

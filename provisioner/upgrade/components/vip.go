@@ -19,13 +19,12 @@ type VIPMover interface {
 
 // holdsVIP is false if that is unknown. The upgrade then takes the same course as talosctl's.
 func (r *Runner) holdsVIP(ctx context.Context, host string) bool {
-	mover, can := r.o.Nodes.(VIPMover)
-	if !can {
+	if r.vips == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
-	holds, err := mover.HoldsVIP(ctx, host)
+	holds, err := r.vips.HoldsVIP(ctx, host)
 	return holds && err == nil
 }
 
@@ -41,8 +40,7 @@ func vipFindings(s survey, m machine, stop upgrade.Version) []upgrade.Finding {
 // handOverVIP moves the VIP to another control plane. Talos would leave it on a node whose API server restarts, and the
 // cluster's endpoint would be down meanwhile.
 func (n node) handOverVIP(ctx context.Context, w *upgrade.Work) error {
-	mover, can := n.r.o.Nodes.(VIPMover)
-	if !can || !n.r.holdsVIP(ctx, n.record.Host) {
+	if !n.r.holdsVIP(ctx, n.record.Host) {
 		return nil
 	}
 	seen, err := n.r.Survey(ctx)
@@ -52,7 +50,7 @@ func (n node) handOverVIP(ctx context.Context, w *upgrade.Work) error {
 	if err := w.Step(ctx, "restarting its kubelet to move the VIP to another control plane"); err != nil {
 		return err
 	}
-	if err := mover.MoveVIP(ctx, n.record.Host); err != nil {
+	if err := n.r.vips.MoveVIP(ctx, n.record.Host); err != nil {
 		if err := w.Step(ctx, fmt.Sprintf("cannot move the VIP (%v): the Kubernetes API is unreachable there while the API server restarts", err)); err != nil {
 			return err
 		}

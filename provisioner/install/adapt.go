@@ -1,0 +1,137 @@
+package install
+
+import (
+	"context"
+	"errors"
+
+	"github.com/talos-provision/provision/internal/config/canonical"
+	"github.com/talos-provision/provision/internal/jobs/vip"
+	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/adapt"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// wholeAdmin has every call that the installer makes to a configured node. talos.Admin has them all.
+type wholeAdmin struct {
+	Admin
+	componentReader
+	configReader
+	etcdReader
+	hostDataLister
+	kubeconfigSource
+	linkLister
+	memberLister
+	puller
+	selectorReader
+	usageReader
+	volumeLister
+	vip.Node
+}
+
+func adaptAdmin(a Admin) wholeAdmin {
+	return wholeAdmin{
+		Admin:            a,
+		componentReader:  adapt.Or[componentReader](a, absent{}),
+		configReader:     adapt.Or[configReader](a, absent{}),
+		etcdReader:       adapt.Or[etcdReader](a, absent{}),
+		hostDataLister:   adapt.Or[hostDataLister](a, absent{}),
+		kubeconfigSource: adapt.Or[kubeconfigSource](a, absent{}),
+		linkLister:       adapt.Or[linkLister](a, absent{}),
+		memberLister:     adapt.Or[memberLister](a, absent{}),
+		puller:           adapt.Or[puller](a, absent{}),
+		selectorReader:   adapt.Or[selectorReader](a, absent{}),
+		usageReader:      adapt.Or[usageReader](a, absent{}),
+		volumeLister:     adapt.Or[volumeLister](a, absent{}),
+		Node:             adapt.Or[vip.Node](a, absent{}),
+	}
+}
+
+// maintenanceCalls are those of talos.Prober that a Prober need not have. Each is nil if it lacks them, because a plan
+// has to know what its run can do.
+type maintenanceCalls struct {
+	links   linkLister
+	disks   preflight.DiskProber
+	volumes preflight.VolumeWiper
+}
+
+func adaptProber(p Prober) maintenanceCalls {
+	return maintenanceCalls{
+		links:   adapt.Or[linkLister](p, nil),
+		disks:   adapt.Or[preflight.DiskProber](p, nil),
+		volumes: adapt.Or[preflight.VolumeWiper](p, nil),
+	}
+}
+
+type etcdReader interface {
+	EtcdEmpty(ctx context.Context, host string) (bool, error)
+}
+
+type linkLister interface {
+	Links(ctx context.Context, host string) ([]talos.Link, error)
+}
+
+type usageReader interface {
+	DiskUsage(ctx context.Context, host string) ([]talos.DiskUsage, error)
+}
+
+type puller interface {
+	Pull(ctx context.Context, host, image string, progress func(string)) error
+}
+
+type kubeconfigSource interface {
+	Kubeconfig(ctx context.Context, host string) ([]byte, error)
+}
+
+type componentReader interface {
+	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
+}
+
+type configReader interface {
+	Configs(ctx context.Context, host string) (active, stored []byte, err error)
+}
+
+type selectorReader interface {
+	Hardware(ctx context.Context, host string) (canonical.Hardware, error)
+}
+
+type volumeLister interface {
+	Volumes(ctx context.Context, host string) ([]talos.Volume, error)
+}
+
+type hostDataLister interface {
+	HostData(ctx context.Context, host string) ([]string, error)
+}
+
+type memberLister interface {
+	Endpoints() []string
+	Members(ctx context.Context, host string) ([]talos.ClusterMember, error)
+}
+
+// absent stands in for the methods that another program's Admin lacks. A check that needs one is reported as not done.
+// Lists are empty instead, because an unreadable one would hold every node.
+type absent struct{}
+
+var errNoTalosAccess = errors.New("there is no access to its Talos API")
+
+func (absent) Endpoints() []string                                            { return nil }
+func (absent) Members(context.Context, string) ([]talos.ClusterMember, error) { return nil, nil }
+func (absent) Volumes(context.Context, string) ([]talos.Volume, error)        { return nil, nil }
+func (absent) HostData(context.Context, string) ([]string, error)             { return nil, nil }
+func (absent) VIPs(context.Context, string) ([]talos.VIP, error)              { return nil, nil }
+func (absent) ResignVIPs(context.Context, string) error                       { return errors.ErrUnsupported }
+func (absent) EtcdEmpty(context.Context, string) (bool, error)                { return false, talos.ErrNotSupported }
+func (absent) Pull(context.Context, string, string, func(string)) error       { return talos.ErrNotSupported }
+func (absent) Kubeconfig(context.Context, string) ([]byte, error)             { return nil, errNoTalosAccess }
+func (absent) Components(context.Context, string) (map[talos.Component]talos.ComponentSpec, error) {
+	return nil, nil
+}
+func (absent) DiskUsage(context.Context, string) ([]talos.DiskUsage, error) {
+	return nil, errNoTalosAccess
+}
+func (absent) Links(context.Context, string) ([]talos.Link, error) { return nil, errors.ErrUnsupported }
+func (absent) Configs(context.Context, string) (active, stored []byte, err error) {
+	return nil, nil, errors.ErrUnsupported
+}
+func (absent) Hardware(context.Context, string) (canonical.Hardware, error) {
+	return canonical.Hardware{}, errors.ErrUnsupported
+}

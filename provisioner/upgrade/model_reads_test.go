@@ -1,0 +1,98 @@
+package upgrade_test
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/internal/cluster/clients"
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/testutil/adapttest"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// The calls of this file only read. A node of the model has no VIP, no static pod of its own, and a network that works.
+// The tests of these have fakes that replace the methods.
+
+func TestTheModelNeedsNoFallback(t *testing.T) {
+	t.Parallel()
+	adapttest.CheckWhole[rolloutapi.Talos](t, new(world))
+	adapttest.CheckWhole[rolloutapi.Kubernetes](t, kube{})
+}
+
+// reachable fails for a node that is down. It is no step of a history, so that the points of a kill stay few.
+func (w *world) reachable(host string) (err error) {
+	w.with(func() {
+		if b := w.at(host); b == nil || !b.up() {
+			err = errAway
+		}
+	})
+	return err
+}
+
+const storedConfig = "version: v1alpha1\nmachine: {type: worker}\n"
+
+var parseStoredConfig = sync.OnceValues(func() (machineconfig.Config, error) { return machineconfig.Parse([]byte(storedConfig)) })
+
+func (w *world) HoldsVIP(_ context.Context, host string) (bool, error) {
+	return false, w.reachable(host)
+}
+
+func (w *world) Effects(_ context.Context, host string) (talos.Effects, error) {
+	return talos.Effects{}, w.reachable(host)
+}
+
+func (w *world) Manifests(_ context.Context, host string) ([]map[string]any, error) {
+	return nil, w.reachable(host)
+}
+
+func (w *world) Components(_ context.Context, host string) (map[talos.Component]talos.ComponentSpec, error) {
+	return nil, w.reachable(host)
+}
+
+func (w *world) ProbeResolver(_ context.Context, host string, _ time.Duration) error {
+	return w.reachable(host)
+}
+
+func (w *world) ProbeRegistries(_ context.Context, host string, _ time.Duration) (map[string]error, error) {
+	return map[string]error{"registry.example": nil}, w.reachable(host)
+}
+
+func (*world) BootConfig(context.Context, string) (machineconfig.Config, error) {
+	return parseStoredConfig()
+}
+
+func (*world) WantedConfig(string) (inventory.Node, machineconfig.Config) {
+	return inventory.Node{}, machineconfig.Config{}
+}
+
+func (*world) InventoryFolder() string { return "nodes" }
+
+func (kube) ProbeKubelet(context.Context, string) error { return nil }
+
+func (kube) MirrorPods(context.Context, string) (map[string]string, error) { return nil, nil }
+
+func (k rackKube) CheckDrains(ctx context.Context) (all, unevictable map[string][]string, err error) {
+	return upgrade.CheckDrains(ctx, k.kube)
+}
+
+func (rackTalos) Endpoints() []string { return nil }
+
+func (rackTalos) Members(context.Context, string) ([]talos.ClusterMember, error) { return nil, nil }
+
+func (rackTalos) HostData(context.Context, string) ([]string, error) { return nil, nil }
+
+func (t rackTalos) Configs(_ context.Context, host string) (active, stored []byte, err error) {
+	return []byte(storedConfig), nil, t.reachable(host)
+}
+
+// unexpected has the calls that no job of the model makes, such as those of a restore. Each of them panics. They are
+// embedded more deeply than the methods of the world, which therefore win.
+type (
+	unexpected struct{ nilTalos }
+	nilTalos   struct{ clients.Talos }
+)
