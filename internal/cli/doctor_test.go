@@ -16,7 +16,9 @@ func TestTheDoctorOnlyWarnsOfAnAddressThatAnotherControllerMayHave(t *testing.T)
 	c.State = "etcd://127.0.0.1:2379"
 	c.Assets.Cache = t.TempDir()
 	c.IPXEDir = t.TempDir()
-	writeFile(t, filepath.Join(c.IPXEDir, "ipxe.efi"), "MZ")
+	for _, name := range []string{"snponly.efi", "undionly.kpxe"} {
+		writeFile(t, filepath.Join(c.IPXEDir, name), "autoexec.ipxe")
+	}
 	c.Network.Interface = "lo"
 	c.Network.Address = netip.MustParseAddr("192.0.2.9")
 	c.DHCP.Mode = settings.ModeProxy
