@@ -3,6 +3,8 @@ package discovery
 import (
 	"fmt"
 	"strings"
+
+	"github.com/pmezard/go-difflib/difflib"
 )
 
 // surroundings is how many unchanged lines are shown around a change.
@@ -17,8 +19,18 @@ func Diff(name string, before, after []byte) string {
 	} else {
 		fmt.Fprintf(&b, "--- %s\n+++ %s\n", name, name)
 	}
-	for _, h := range hunks(script(old, updated)) {
-		h.write(&b)
+	// Without the heuristic for junk, the many equal lines of a long file still count as unchanged.
+	for _, hunk := range difflib.NewMatcherWithJunk(old, updated, false, nil).GetGroupedOpCodes(surroundings) {
+		first, last := hunk[0], hunk[len(hunk)-1]
+		fmt.Fprintf(&b, "@@ -%s +%s @@\n", formatRange(first.I1, last.I2), formatRange(first.J1, last.J2))
+		for _, op := range hunk {
+			if op.Tag == 'e' {
+				writeLines(&b, " ", old[op.I1:op.I2])
+				continue
+			}
+			writeLines(&b, "-", old[op.I1:op.I2])
+			writeLines(&b, "+", updated[op.J1:op.J2])
+		}
 	}
 	return b.String()
 }
@@ -32,125 +44,17 @@ func splitLines(text string) []string {
 	return lines
 }
 
-// step is one line of a difference: ' ', '-' or '+'.
-type step struct {
-	kind byte
-	text string
+func formatRange(start, end int) string {
+	if start == end { // for an empty range, diff names the line before it
+		return fmt.Sprintf("%d,0", start)
+	}
+	return fmt.Sprintf("%d,%d", start+1, end-start)
 }
 
-// script returns the smallest set of changed lines between the two texts.
-func script(old, updated []string) []step {
-	head := 0
-	for head < len(old) && head < len(updated) && old[head] == updated[head] {
-		head++
-	}
-	foot := 0
-	for foot < len(old)-head && foot < len(updated)-head && old[len(old)-1-foot] == updated[len(updated)-1-foot] {
-		foot++
-	}
-	steps := make([]step, 0, len(old)+len(updated))
-	for _, line := range old[:head] {
-		steps = append(steps, step{' ', line})
-	}
-	steps = append(steps, middle(old[head:len(old)-foot], updated[head:len(updated)-foot])...)
-	for _, line := range old[len(old)-foot:] {
-		steps = append(steps, step{' ', line})
-	}
-	return steps
-}
-
-// middle compares the part between the first and the last change with the longest common
-// subsequence. This part is small, because node files are.
-func middle(old, updated []string) []step {
-	common := make([][]int, len(old)+1)
-	for i := range common {
-		common[i] = make([]int, len(updated)+1)
-	}
-	for i := len(old) - 1; i >= 0; i-- {
-		for j := len(updated) - 1; j >= 0; j-- {
-			if old[i] == updated[j] {
-				common[i][j] = common[i+1][j+1] + 1
-			} else {
-				common[i][j] = max(common[i+1][j], common[i][j+1])
-			}
-		}
-	}
-	var steps []step
-	i, j := 0, 0
-	for i < len(old) || j < len(updated) {
-		switch {
-		case i < len(old) && j < len(updated) && old[i] == updated[j]:
-			steps = append(steps, step{' ', old[i]})
-			i, j = i+1, j+1
-		case j == len(updated) || i < len(old) && common[i+1][j] >= common[i][j+1]:
-			steps = append(steps, step{'-', old[i]})
-			i++
-		default:
-			steps = append(steps, step{'+', updated[j]})
-			j++
-		}
-	}
-	return steps
-}
-
-// hunk is a group of changes with its surrounding lines.
-type hunk struct {
-	old, updated int // first line in each file, from 1
-	steps        []step
-}
-
-// hunks groups the changes. If their surrounding lines touch, they belong to the same group.
-func hunks(steps []step) []hunk {
-	var found []hunk
-	old, updated := 1, 1
-	last := -1 // index of the last changed step
-	for i, s := range steps {
-		if s.kind != ' ' {
-			if last < 0 || i-last > 2*surroundings {
-				before := min(surroundings, i)
-				if last >= 0 {
-					found[len(found)-1].steps = append(found[len(found)-1].steps, steps[last+1:last+1+surroundings]...)
-				}
-				found = append(found, hunk{old - before, updated - before, append([]step(nil), steps[i-before:i]...)})
-			} else {
-				found[len(found)-1].steps = append(found[len(found)-1].steps, steps[last+1:i]...)
-			}
-			found[len(found)-1].steps = append(found[len(found)-1].steps, s)
-			last = i
-		}
-		if s.kind != '+' {
-			old++
-		}
-		if s.kind != '-' {
-			updated++
-		}
-	}
-	if last >= 0 {
-		end := min(len(steps), last+1+surroundings)
-		found[len(found)-1].steps = append(found[len(found)-1].steps, steps[last+1:end]...)
-	}
-	return found
-}
-
-func (h hunk) write(b *strings.Builder) {
-	old, updated := 0, 0
-	for _, s := range h.steps {
-		if s.kind != '+' {
-			old++
-		}
-		if s.kind != '-' {
-			updated++
-		}
-	}
-	first := h.old
-	if old == 0 {
-		first-- // for an empty range, diff uses the line before it
-	}
-	fmt.Fprintf(b, "@@ -%d,%d +%d,%d @@\n", first, old, h.updated, updated)
-	for _, s := range h.steps {
-		b.WriteByte(s.kind)
-		b.WriteString(s.text)
-		if !strings.HasSuffix(s.text, "\n") {
+func writeLines(b *strings.Builder, prefix string, lines []string) {
+	for _, line := range lines {
+		b.WriteString(prefix + line)
+		if !strings.HasSuffix(line, "\n") {
 			b.WriteString("\n\\ No newline at end of file\n")
 		}
 	}
