@@ -37,7 +37,7 @@ func newJobSite(t *testing.T, drains bool) *jobSite {
 	if drains {
 		needs.E2E(t, "drains a node, which needs a Kubernetes API")
 	}
-	s := &jobSite{restoreSite: newRestoreSite(t, fleet.Config{Kubernetes: drains}), waiting: filepath.Join(t.TempDir(), "waiting")}
+	s := &jobSite{restoreSite: newRestoreSite(t, fleet.Config{Kubernetes: drains, Adjust: (*fleet.Machine).AddUsedDisks}), waiting: filepath.Join(t.TempDir(), "waiting")}
 	host, _, errHost := net.SplitHostPort(s.Controller())
 	key, errKey := os.ReadFile(s.key)
 	if err := errors.Join(errHost, errKey); err != nil {
@@ -107,6 +107,7 @@ func jobKinds() []jobKind {
 		{"installation", startInstallation, (*jobSite).hookWaits},
 		{"reboot", startReboot, (*jobSite).hookWaits},
 		{"removal", startRemoval, (*jobSite).hookWaits},
+		{"wipe", startWipe, (*jobSite).hookWaits},
 		{"restore", startRestore, (*jobSite).etcdIsWiped},
 	}
 }
@@ -145,6 +146,19 @@ func startRemoval(ctx context.Context, s *jobSite, digest string) (string, error
 		}
 	}
 	info, err := s.daemon.StartRemoval(ctx, r)
+	return info.ID, err
+}
+
+func startWipe(ctx context.Context, s *jobSite, digest string) (string, error) {
+	r := web.WipeRequest{Cluster: "prod", Node: "node-04", Disks: []string{"/dev/vdd"}, Digest: digest}
+	if digest == "" {
+		plan, err := s.daemon.PlanWipe(ctx, r)
+		if err != nil {
+			return "", err
+		}
+		r.Digest = plan.Digest
+	}
+	info, err := s.daemon.StartWipe(ctx, r)
 	return info.ID, err
 }
 

@@ -113,11 +113,7 @@ func (o *Own) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.Remov
 
 // WaitRemoval implements Client, like Wait.
 func (o *Own) WaitRemoval(ctx context.Context, id string) (web.RemovalInfo, error) {
-	j, err := await[*removalOp](ctx, o, id)
-	if err != nil {
-		return web.RemovalInfo{}, err
-	}
-	return j.removalInfo(false), nil
+	return removalJobs.wait(ctx, o, id)
 }
 
 // await returns a job when it has ended. The end of ctx interrupts the job.

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -25,11 +24,9 @@ type removalOp struct {
 	plan    cluster.RemovalPlan
 }
 
-// newRemoval plans nothing yet. The files of its generation stay until ctx ends.
+var removalJobs = manualJob[web.RemovalRequest, *removalOp, web.RemovalInfo]{(*Daemon).newRemoval, (*job).removalInfo}
+
 func (d *Daemon) newRemoval(ctx context.Context, r web.RemovalRequest, by string) (*removalOp, error) {
-	if _, err := d.leader(); err != nil {
-		return nil, err
-	}
 	removal, err := d.host.Removal(ctx, r, by, d.pinned(ctx), d.published)
 	if err != nil {
 		return nil, err
@@ -63,13 +60,7 @@ func (o *removalOp) Run(ctx context.Context) error {
 
 // PlanRemoval says what the removal of a node would do.
 func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (answer web.RemovalPlanAnswer, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	op, err := d.newRemoval(ctx, r, web.Caller(ctx))
-	if err != nil {
-		return answer, err
-	}
-	busy, err := d.preview(ctx, r.Cluster, op)
+	op, busy, err := removalJobs.plan(ctx, d, r.Cluster, r)
 	if err != nil {
 		return answer, err
 	}
@@ -83,14 +74,7 @@ func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.Re
 	if r.WipeDataDisks != "" && r.Digest == "" {
 		return web.RemovalInfo{}, errNoDigest()
 	}
-	j, err := d.submit(ctx, r.Digest, func(running context.Context, _ *leading) (*job, error) {
-		op, err := d.newRemoval(running, r, web.Caller(ctx))
-		return &job{op: op}, err
-	})
-	if err != nil {
-		return web.RemovalInfo{}, err
-	}
-	return j.removalInfo(true), nil
+	return removalJobs.start(ctx, d, r.Digest, r)
 }
 
 func (j *job) removalInfo(active bool) web.RemovalInfo {
@@ -103,14 +87,7 @@ func (j *job) removalInfo(active bool) web.RemovalInfo {
 
 // Removals returns the newest removal of each cluster in this process.
 func (d *Daemon) Removals(context.Context) ([]web.RemovalInfo, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	all := make([]web.RemovalInfo, 0, len(d.jobs))
-	for _, j := range newestJobsOf[*removalOp](d) {
-		all = append(all, j.removalInfo(j.active()))
-	}
-	slices.SortFunc(all, func(a, b web.RemovalInfo) int { return cmp.Compare(a.Cluster, b.Cluster) })
-	return all, nil
+	return removalJobs.list(d), nil
 }
 
 // hookEnder is an Upgrade that can run the steps "after" that an interrupted removal owes.

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -29,11 +28,9 @@ type restoreOp struct {
 	plan    web.RestorePlan
 }
 
-// newRestore plans nothing yet. The files of its generation stay until ctx ends.
+var restoreJobs = manualJob[web.RestoreRequest, *restoreOp, web.RestoreInfo]{(*Daemon).newRestore, (*job).restoreInfo}
+
 func (d *Daemon) newRestore(ctx context.Context, r web.RestoreRequest, by string) (*restoreOp, error) {
-	if _, err := d.leader(); err != nil {
-		return nil, err
-	}
 	work, err := d.host.Restore(ctx, r, by, d.pinned(ctx), d.published)
 	if err != nil {
 		return nil, err
@@ -97,19 +94,16 @@ func (o *restoreOp) suspend(context.Context) (undo func() error, err error) {
 
 // PlanRestore implements web.Restorer.
 func (d *Daemon) PlanRestore(ctx context.Context, r web.RestoreRequest) (web.RestorePlan, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	op, err := d.newRestore(ctx, r, web.Caller(ctx))
+	op, busy, err := restoreJobs.plan(ctx, d, r.Cluster, r)
 	if err != nil {
 		return web.RestorePlan{}, err
 	}
-	busy, err := d.preview(ctx, r.Cluster, op)
 	plan := op.plan
 	if busy != nil {
 		plan.Refusals = slices.Insert(plan.Refusals, 0, busyObstacle(busy))
 		plan.Steps, plan.Digest = []string{}, ""
 	}
-	return plan, err
+	return plan, nil
 }
 
 // StartRestore implements web.Restorer.
@@ -117,14 +111,7 @@ func (d *Daemon) StartRestore(ctx context.Context, r web.RestoreRequest) (web.Re
 	if r.Digest == "" {
 		return web.RestoreInfo{}, errNoDigest()
 	}
-	j, err := d.submit(ctx, r.Digest, func(running context.Context, _ *leading) (*job, error) {
-		op, err := d.newRestore(running, r, web.Caller(ctx))
-		return &job{op: op}, err
-	})
-	if err != nil {
-		return web.RestoreInfo{}, err
-	}
-	return j.restoreInfo(true), nil
+	return restoreJobs.start(ctx, d, r.Digest, r)
 }
 
 func (j *job) restoreInfo(active bool) web.RestoreInfo {
@@ -137,15 +124,7 @@ func (j *job) restoreInfo(active bool) web.RestoreInfo {
 
 // Restores implements web.Restorer.
 func (d *Daemon) Restores(context.Context) ([]web.RestoreInfo, error) {
-	d.mu.Lock()
-	newest := newestJobsOf[*restoreOp](d)
-	d.mu.Unlock()
-	all := make([]web.RestoreInfo, 0, len(newest))
-	for _, j := range newest {
-		all = append(all, j.restoreInfo(j.active()))
-	}
-	slices.SortFunc(all, func(a, b web.RestoreInfo) int { return cmp.Compare(a.Cluster, b.Cluster) })
-	return all, nil
+	return restoreJobs.list(d), nil
 }
 
 // AbandonRestore implements web.Restorer.
@@ -183,9 +162,5 @@ func (o *Own) AbandonRestore(ctx context.Context, name string) (web.RestoreInfo,
 
 // WaitRestore is like Wait.
 func (o *Own) WaitRestore(ctx context.Context, id string) (web.RestoreInfo, error) {
-	j, err := await[*restoreOp](ctx, o, id)
-	if err != nil {
-		return web.RestoreInfo{}, err
-	}
-	return j.restoreInfo(false), nil
+	return restoreJobs.wait(ctx, o, id)
 }

@@ -1,10 +1,8 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory/source"
@@ -27,11 +25,9 @@ type wipeOp struct {
 	plan web.WipePlan
 }
 
-// newWipe plans nothing yet. The files of its generation stay until ctx ends.
+var wipeJobs = manualJob[web.WipeRequest, *wipeOp, web.WipeInfo]{(*Daemon).newWipe, (*job).wipeInfo}
+
 func (d *Daemon) newWipe(ctx context.Context, r web.WipeRequest, by string) (*wipeOp, error) {
-	if _, err := d.leader(); err != nil {
-		return nil, err
-	}
 	wipe, err := d.host.Wipe(ctx, r, d.pinned(ctx), d.published)
 	if err != nil {
 		return nil, err
@@ -59,18 +55,15 @@ func (o *wipeOp) Run(ctx context.Context) error {
 
 // PlanWipe implements web.Wiper.
 func (d *Daemon) PlanWipe(ctx context.Context, r web.WipeRequest) (web.WipePlan, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	op, err := d.newWipe(ctx, r, web.Caller(ctx))
+	op, busy, err := wipeJobs.plan(ctx, d, r.Cluster, r)
 	if err != nil {
 		return web.WipePlan{}, err
 	}
-	busy, err := d.preview(ctx, r.Cluster, op)
 	plan := op.plan
 	if busy != nil {
 		plan.Refusals, plan.Steps, plan.Command, plan.Digest = []web.Obstacle{busyObstacle(busy)}, []string{}, "", ""
 	}
-	return plan, err
+	return plan, nil
 }
 
 // StartWipe implements web.Wiper.
@@ -78,14 +71,7 @@ func (d *Daemon) StartWipe(ctx context.Context, r web.WipeRequest) (web.WipeInfo
 	if r.Digest == "" {
 		return web.WipeInfo{}, errNoDigest()
 	}
-	j, err := d.submit(ctx, r.Digest, func(running context.Context, _ *leading) (*job, error) {
-		op, err := d.newWipe(running, r, web.Caller(ctx))
-		return &job{op: op}, err
-	})
-	if err != nil {
-		return web.WipeInfo{}, err
-	}
-	return j.wipeInfo(true), nil
+	return wipeJobs.start(ctx, d, r.Digest, r)
 }
 
 func (j *job) wipeInfo(active bool) web.WipeInfo {
@@ -97,16 +83,7 @@ func (j *job) wipeInfo(active bool) web.WipeInfo {
 }
 
 // Wipes implements web.Wiper.
-func (d *Daemon) Wipes(context.Context) ([]web.WipeInfo, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	all := make([]web.WipeInfo, 0, len(d.jobs))
-	for _, j := range newestJobsOf[*wipeOp](d) {
-		all = append(all, j.wipeInfo(j.active()))
-	}
-	slices.SortFunc(all, func(a, b web.WipeInfo) int { return cmp.Compare(a.Cluster, b.Cluster) })
-	return all, nil
-}
+func (d *Daemon) Wipes(context.Context) ([]web.WipeInfo, error) { return wipeJobs.list(d), nil }
 
 // StartWipe implements web.Wiper.
 func (o *Own) StartWipe(ctx context.Context, r web.WipeRequest) (web.WipeInfo, error) {
@@ -115,9 +92,5 @@ func (o *Own) StartWipe(ctx context.Context, r web.WipeRequest) (web.WipeInfo, e
 
 // WaitWipe is like Wait.
 func (o *Own) WaitWipe(ctx context.Context, id string) (web.WipeInfo, error) {
-	j, err := await[*wipeOp](ctx, o, id)
-	if err != nil {
-		return web.WipeInfo{}, err
-	}
-	return j.wipeInfo(false), nil
+	return wipeJobs.wait(ctx, o, id)
 }
