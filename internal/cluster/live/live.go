@@ -3,6 +3,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,10 +15,10 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/cluster/clusters"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -128,21 +129,15 @@ func (c *Cluster) Announce(event store.Event) error {
 // Await polls until nothing is left to wait for, or until the timeout. Errors do not end it, because the API server may have
 // just lost a control plane.
 func (c *Cluster) Await(ctx context.Context, timeout time.Duration, poll func(context.Context) (waits string, err error)) error {
-	deadline := time.Now().Add(timeout)
-	for {
+	err := guard.Retry(ctx, time.Now().Add(timeout), c.Poll, func() error {
 		waits, err := poll(ctx)
-		switch {
-		case err == nil && waits == "":
-			return nil
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case time.Now().After(deadline) && err != nil:
-			return err
-		case time.Now().After(deadline):
+		if err == nil && waits != "" {
 			return fmt.Errorf("after %v, %s", timeout.Round(time.Second), waits)
 		}
-		if err := clock.Sleep(ctx, c.Poll); err != nil {
-			return err
-		}
+		return err
+	})
+	if err != nil {
+		return cmp.Or(ctx.Err(), err)
 	}
+	return nil
 }

@@ -1,13 +1,13 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -42,15 +42,13 @@ func (r *Restore) awaitNoAlarm(ctx context.Context) error { return r.retry(ctx, 
 
 // retry repeats an attempt until it succeeds, an alarm has returned, or VerifyTimeout has passed.
 func (r *Restore) retry(ctx context.Context, attempt func(context.Context) error) error {
-	var alarm error
-	late := r.cluster.Await(ctx, r.VerifyTimeout, func(ctx context.Context) (string, error) {
+	return r.cluster.Await(ctx, r.VerifyTimeout, func(ctx context.Context) (string, error) {
 		err := attempt(ctx)
-		if alarm = onlyReturned(err); alarm != nil {
-			err = nil // it ends the wait
+		if onlyReturned(err) != nil {
+			err = guard.Permanent(err)
 		}
 		return "", err
 	})
-	return cmp.Or(alarm, late)
 }
 
 // clearAlarms disarms etcd's alarms the first time it finds any. After that, it returns an *alarmError for them.

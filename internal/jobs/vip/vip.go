@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -39,15 +39,10 @@ func Move(ctx context.Context, node Node, host string, timeout, poll time.Durati
 	if err := node.ResignVIPs(ctx, host); err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(timeout); ; {
+	return guard.Retry(ctx, time.Now().Add(timeout), poll, func() error {
 		if vips, err = node.VIPs(ctx, host); err == nil && !Held(vips) {
 			return nil
 		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("after %v: %w", timeout.Round(time.Second), cmp.Or(err, errors.New("it still holds the VIP")))
-		}
-		if err := clock.Sleep(ctx, poll); err != nil {
-			return err
-		}
-	}
+		return fmt.Errorf("after %v: %w", timeout.Round(time.Second), cmp.Or(err, errors.New("it still holds the VIP")))
+	})
 }

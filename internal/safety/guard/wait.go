@@ -5,6 +5,7 @@ package guard
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -70,10 +71,14 @@ func Until(deadline time.Time) string {
 	return " (until " + deadline.UTC().Format("15:04:05 MST") + " at the latest)"
 }
 
-// Retry repeats a call until it succeeds, or the deadline has passed.
+// Retry repeats a call until it succeeds, its error is Permanent, or the deadline has passed.
 func Retry(ctx context.Context, deadline time.Time, poll time.Duration, do func() error) error {
 	for {
-		if err := do(); err == nil || time.Now().After(deadline) {
+		err := do()
+		if final, is := errors.AsType[permanent](err); is {
+			return final.error
+		}
+		if err == nil || time.Now().After(deadline) {
 			return err
 		}
 		if err := clock.Sleep(ctx, poll); err != nil {
@@ -81,3 +86,8 @@ func Retry(ctx context.Context, deadline time.Time, poll time.Duration, do func(
 		}
 	}
 }
+
+type permanent struct{ error }
+
+// Permanent marks an error that a second try cannot change. Retry returns it at once.
+func Permanent(err error) error { return permanent{err} }

@@ -1,13 +1,14 @@
 package components
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -73,7 +74,7 @@ func (n node) install(ctx context.Context, w *upgrade.Work, part talos.Component
 	return n.retry(ctx, upgrade.VerdictComponent, func(ctx context.Context) error {
 		err := n.r.o.Nodes.SetComponent(ctx, n.record.Host, part, configured.imageFor(part, n.record.Target))
 		if errors.Is(err, talos.ErrConfigRefused) || errors.Is(err, talos.ErrNotConfirmed) {
-			return permanent{err}
+			return guard.Permanent(err)
 		}
 		return err
 	})
@@ -103,11 +104,6 @@ func (n node) target() string {
 	return fmt.Sprintf("%s %s", n.component(), n.record.Target)
 }
 
-// permanent is an error that a second try cannot change.
-type permanent struct{ error }
-
-func (p permanent) Unwrap() error { return p.error }
-
 // looksPerPoll shortens the interval of the other rollouts. A component restarts within seconds, and every node waits
 // for several.
 const looksPerPoll = 5
@@ -115,23 +111,14 @@ const looksPerPoll = 5
 // retry calls do until it succeeds, at most for the time that a node has to become ready. The API server may have just
 // restarted.
 func (n node) retry(ctx context.Context, verdict upgrade.Verdict, do func(context.Context) error) error {
-	deadline := time.Now().Add(n.r.o.Timeouts.Verify)
-	for {
-		err := func() error {
-			ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
-			defer cancel()
-			return do(ctx)
-		}()
-		switch {
-		case err == nil:
-			return nil
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case time.Now().After(deadline) || errors.As(err, new(permanent)):
-			return upgrade.Failure(verdict, "%s: %w", n.target(), err)
-		}
-		if err := clock.Sleep(ctx, n.r.o.Timeouts.Poll/looksPerPoll); err != nil {
-			return err
-		}
+	limits := n.r.o.Timeouts
+	err := guard.Retry(ctx, time.Now().Add(limits.Verify), limits.Poll/looksPerPoll, func() error {
+		ctx, cancel := context.WithTimeout(ctx, limits.Call)
+		defer cancel()
+		return do(ctx)
+	})
+	if err != nil {
+		return cmp.Or(ctx.Err(), upgrade.Failure(verdict, "%s: %w", n.target(), err))
 	}
+	return nil
 }

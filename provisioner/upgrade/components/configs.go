@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -96,7 +97,7 @@ func (n node) awaitManifests(ctx context.Context) error {
 		objects, err := n.r.o.Nodes.Manifests(ctx, n.record.Host)
 		if missing, ok := errors.AsType[*talos.MissingManifestsError](err); ok && len(missing.Unparsable) > 0 {
 			if unparsable++; unparsable > n.r.o.Timeouts.Stable { // the first looks may be at the previous config
-				return permanent{fmt.Errorf("these inline manifests cannot be parsed: %s; `provision inventory validate` shows where", strings.Join(missing.Unparsable, ", "))}
+				return guard.Permanent(fmt.Errorf("these inline manifests cannot be parsed: %s; `provision inventory validate` shows where", strings.Join(missing.Unparsable, ", ")))
 			}
 		}
 		if looks++; err != nil || !reflect.DeepEqual(objects, last) {

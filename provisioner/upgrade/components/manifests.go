@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -68,7 +69,7 @@ func (n node) applyManifests(ctx context.Context, w *upgrade.Work) error {
 		lines, err := n.r.syncManifests(ctx, n.record.Host, false)
 		done = append(done, slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(done, line) })...)
 		if errors.As(err, new(*kubernetes.RejectedError)) {
-			return permanent{fmt.Errorf("%w; %s", err, rejectedHint)}
+			return guard.Permanent(fmt.Errorf("%w; %s", err, rejectedHint))
 		}
 		return err
 	})
