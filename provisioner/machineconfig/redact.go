@@ -76,22 +76,15 @@ func valuesIn(data []byte) values {
 		return nil
 	}
 	var found values
-	var walk func(key string, node *yaml.Node)
-	walk = func(key string, node *yaml.Node) {
-		if node.Kind == yaml.ScalarNode && !slices.Contains([]string{"apiVersion", "kind", "type", "version"}, key) && node.ShortTag() != "!!bool" && node.Value != "" {
-			found = append(found, node.Value)
+	collect := func(e entry) bool {
+		isValue := !e.isKey && e.node.Kind == yaml.ScalarNode && e.node.ShortTag() != "!!bool" && e.node.Value != ""
+		if isValue && !slices.Contains([]string{"apiVersion", "kind", "type", "version"}, e.last()) {
+			found = append(found, e.node.Value)
 		}
-		for i, child := range node.Content {
-			switch {
-			case node.Kind != yaml.MappingNode:
-				walk(key, child)
-			case i%2 == 1:
-				walk(node.Content[i-1].Value, child)
-			}
-		}
+		return true
 	}
 	for _, d := range documents {
-		walk("", d.root)
+		walkEntries(place{}, d.root, 0, collect)
 	}
 	return found
 }
