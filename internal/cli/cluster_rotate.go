@@ -173,12 +173,18 @@ func (j *rotationJob) finishPass(ctx context.Context) (*passJob, error) {
 		switch {
 		case errors.Is(err, errPassDone):
 			return pass, nil
-		case err == nil, strings.Contains(pass.ended.Error, upgrade.ErrWithdrawn.Error()):
+		case err == nil, pass.wasWithdrawn():
 		case pass.ended.Outcome != "" || !j.followDaemon(ctx):
 			return nil, err
 		}
 	}
 	return nil, &statusError{exitFailed, "the nodes keep differing from the pass: see `provision config diff --cluster " + j.flags.Cluster + "`, and continue with " + j.again()}
+}
+
+// wasWithdrawn reports whether the rollout has stopped because the inventory no longer asks for it. An older daemon does
+// not say so, but then it has finished a rollout that it refused to continue.
+func (j *rolloutJob) wasWithdrawn() bool {
+	return j.ended.Withdrawn || j.ended.Outcome == web.UpgradeRefused && !j.ended.Finished.IsZero() && j.planned.Withdrawn != ""
 }
 
 // followDaemon waits for a config rollout that the daemon runs by itself, and reports whether there was one.

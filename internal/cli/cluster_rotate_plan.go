@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -181,17 +182,18 @@ func (j *rotationJob) describe(state *rotation.State, reasons map[string]string)
 }
 
 // checkBeginning finds what would stop the first pass, before any secret is stored (I12).
-func (j *rotationJob) checkBeginning(ctx context.Context, rollout upgrade.Plan) error {
+func (j *rotationJob) checkBeginning(ctx context.Context, plan upgrade.Plan) error {
 	refuse := func(format string, args ...any) {
 		j.planned.Refusals = append(j.planned.Refusals, fmt.Sprintf(format, args...))
 	}
-	for _, f := range rollout.All() {
+	for _, f := range plan.All() {
 		if f.Blocks != upgrade.ScopeNote || f.Code == upgrade.CodeNodeForeign {
-			refuse("%s", rotation.OmitExclude(f.String()))
+			f.Hint = rollout.OmitExclude(f.Hint)
+			refuse("%s", f)
 		}
 	}
 	controlPlanes := 0
-	for _, n := range rollout.Nodes {
+	for _, n := range plan.Nodes {
 		if n.Role == upgrade.ControlPlane {
 			controlPlanes++
 		}
@@ -199,7 +201,7 @@ func (j *rotationJob) checkBeginning(ctx context.Context, rollout upgrade.Plan) 
 			refuse("the inventory excludes %s from rollouts, and every member must get each pass: remove it from upgrade.exclude", n.Node)
 		}
 	}
-	if differing := rollout.Differing(); len(differing) > 0 || rollout.Continues != "" {
+	if differing := plan.Differing(); len(differing) > 0 || plan.Continues != "" {
 		refuse("the configs of the inventory are not all applied: first run `provision config apply --cluster %s`", j.flags.Cluster)
 	}
 	if reboots := j.first.Rotation.Has(rotation.TrustdToken); reboots && controlPlanes == 1 && !j.flags.SingleNode && !j.s.tree.Policy(j.flags.Cluster).SingleNode {

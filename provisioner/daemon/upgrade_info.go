@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -104,6 +105,7 @@ func describeRollout(j typedJob[*rolloutOp], info *web.UpgradeInfo) {
 		return
 	}
 	info.Outcome, info.Error = j.outcome, fault.Text(j.err)
+	info.Withdrawn = errors.Is(j.err, upgrade.ErrWithdrawn)
 	for _, f := range j.adapter.result.Findings {
 		info.Findings = append(info.Findings, f.String())
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -34,7 +33,7 @@ func (o *installOrder) check(ctx context.Context, seen talos.Running, d talos.De
 		d.BootedEntry = d.DefaultEntry // its disk still boots what it ran before
 	}
 	b := nextBootOf(seen, d, n.ordered)
-	f, refused := b.refusal(r.Node, r.Host, r.Image, r.Target)
+	f, refused := b.refusal(r.Node, r.Host, r.Image, r.Target, "run "+resumeHint)
 	switch {
 	case seen.BootID != r.BootID:
 		return fmt.Errorf("its boot ID is now %q, and not %s", seen.BootID, r.BootID)
@@ -44,7 +43,7 @@ func (o *installOrder) check(ctx context.Context, seen talos.Running, d talos.De
 	case seen.Stage == stageUpgrading:
 		return talos.ErrUpgradeInProgress
 	case refused:
-		return &failure{verdict: VerdictUnbooted, err: errors.New(f.Text), hint: strings.Replace(f.Hint, "repeat the command", "run "+resumeHint, 1)}
+		return &failure{verdict: VerdictUnbooted, err: errors.New(f.Text), hint: f.Hint}
 	case b.needsOnlyReboot(r.Image, r.Target):
 		if o.instead = (transition{State: Upgrading, Message: b.describeReboot(r.Target)}); b.unknown {
 			n.blindReboots++

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -424,5 +425,15 @@ func TestAWorkerThatLagsBehindKubernetesMayPassAStopThatOnlySupportsItsKubelet(t
 	plan := upgrade.MakePlan(upgrade.Options{Target: releases[1], Stops: true, Releases: releases}, s)
 	if stops := plan.Nodes[3].Stops; len(stops) != 2 || len(plan.Blocked()) > 0 {
 		t.Errorf("the stops are %v, and the plan is blocked by %v", stops, plan.Blocked())
+	}
+}
+
+func TestNoRefusalOfARotationOffersToExcludeItsNode(t *testing.T) {
+	t.Parallel()
+	for _, code := range upgrade.Codes() {
+		f := upgrade.Find(code, "w-1", "a finding")
+		if hint := rollout.OmitExclude(f.Hint + "; more"); strings.Contains(hint, "or skip") || !strings.HasSuffix(hint, "; more") {
+			t.Errorf("%s has the hint %q", code, hint)
+		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
-	"github.com/talos-provision/provision/internal/config/rotation"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 )
 
 // Code names a reason not to upgrade. Codes are stable, so that programs can read them.
@@ -184,7 +184,7 @@ var transient = map[Code]bool{
 // reasons explains every code, in the same order.
 var reasons = map[Code]reason{
 	CodeHeld:             {ScopeNode, "release it with `provision release NODE --cluster NAME` when the machine may be changed again"},
-	CodeUnreachable:      {ScopeRun, "check the machine's console and its network, or skip it with --exclude"},
+	CodeUnreachable:      {ScopeRun, kinds.UnreachableHint.String()},
 	CodeMaintenance:      {ScopeNode, "the machine has no config: install it with `provision install --cluster NAME`, or remove it from the inventory"},
 	CodeWrongCluster:     {ScopeNode, "fix its address in the inventory, or use the talosconfig of its cluster; after `talosctl rotate-ca`, run `provision cluster rotate NAME --from-cluster --talosconfig FILE`"},
 	CodeWrongMachine:     {ScopeRun, "fix ip, serial, uuid, mac or nodeID of the node in the inventory; `provision inventory list` shows which values identify each node"},
@@ -193,7 +193,7 @@ var reasons = map[Code]reason{
 	CodeVersionUnknown:   {ScopeNode, "retry; if that does not help, check `talosctl version` of the node"},
 	CodeNotRunning:       {ScopeRun, "wait until `talosctl get machinestatus` shows the node as running and ready, and `talosctl get staticpodstatus` the static pods of a control plane"},
 	CodeDetailsUnknown:   {ScopeNode, "retry; the talosconfig needs the role os:admin to read how the node was installed"},
-	CodeContainer:        {ScopeRun, "restart the container with its runtime, such as `docker restart`, or skip it with --exclude"},
+	CodeContainer:        {ScopeRun, kinds.ContainerHint.String()},
 	CodePath:             {ScopeRun, "upgrade to each intermediate version with --to, or through all of them with --stops"},
 	CodePatchFirst:       {ScopeNote, "use --stops to install that patch first"},
 	CodePathUnknown:      {ScopeRun, "specify each intermediate version with --to; the Image Factory lists its versions under /versions"},
@@ -223,8 +223,8 @@ var reasons = map[Code]reason{
 	CodeEtcdNoLeader:     {ScopeRun, verdict.EtcdNoLeader.Hint()},
 	CodeEtcdLeaders:      {ScopeRun, verdict.EtcdLeaders.Hint()},
 	CodeEtcdLag:          {ScopeRun, verdict.EtcdLag.Hint()},
-	CodeNotRegistered:    {ScopeRun, "check the node's kubelet with `talosctl service kubelet`, or skip the node with --exclude"},
-	CodeNotReady:         {ScopeRun, "check `kubectl describe node`, or skip the node with --exclude"},
+	CodeNotRegistered:    {ScopeRun, kinds.NotRegisteredHint.String()},
+	CodeNotReady:         {ScopeRun, kinds.NotReadyHint.String()},
 	CodeNodeDoubled:      {ScopeNote, "delete the old Node object with `kubectl delete node`; a changed hostname leaves one behind (siderolabs/talos#10760)"},
 	CodeNodeForeign:      {ScopeNote, "add it to the inventory to include it in rollouts"},
 	CodeCordoned:         {ScopeNote, "it stays cordoned, because provision only uncordons what it cordoned itself"},
@@ -234,7 +234,7 @@ var reasons = map[Code]reason{
 	CodeCanaryUnknown:    {ScopeRun, "with --canary, name nodes of this cluster that are part of the rollout"},
 	CodeCanaryHeld:       {ScopeRun, "delete these pods, or choose another canary"},
 	CodeNetBoot:          {ScopeNode, "upgrade it without --method pxe, or fix the reported problem in the inventory"},
-	CodeUnbooted:         {ScopeNode, "drain it, and discard that installation with `talosctl rollback --endpoints HOST --nodes HOST`, which reboots it; then repeat the command"},
+	CodeUnbooted:         {ScopeNode, discardHint + "; then " + repeatHint},
 	CodeInstallUnapplied: {ScopeNote, "first run `provision config apply --cluster NAME`; otherwise the key only takes effect in the following upgrade"},
 	CodeAccessExpires:    {ScopeNote, "set the new talosconfig in the inventory"},
 	CodeNoClientAuth:     {ScopeRun, "set the new talosconfig in the inventory; otherwise the upgraded nodes would be unreachable"},
@@ -268,7 +268,7 @@ var reasons = map[Code]reason{
 	CodeManifest:            {ScopeNote, "to delete nothing, use --manifests apply; to change none of these objects, use --manifests skip"},
 	CodeVIPMoves:            {ScopeNote, "nothing; its pods keep running, and clients of the VIP reconnect"},
 
-	CodeConfigUnknown:   {ScopeRun, "fix the reported problem, or skip the node with --exclude; the talosconfig needs the role os:admin"},
+	CodeConfigUnknown:   {ScopeRun, kinds.ConfigUnknownHint.String()},
 	CodeConfigForbidden: {ScopeRun, "fix the node's role, secretsBundle or patches; `provision cluster rotate NAME` replaces secrets, and only --reinstall changes a role or the encryption"},
 	CodeConfigInvalid:   {ScopeRun, "fix the config; if it needs a newer Talos, upgrade first"},
 	CodeConfigWarning:   {ScopeNote, "`provision inventory validate` shows where it is set"},
@@ -308,7 +308,7 @@ func (p *Plan) nameHints(cluster string) {
 	fill := func(findings []Finding) {
 		for i, f := range findings {
 			if p.Rotation != nil {
-				f.Hint = rotation.OmitExclude(f.Hint)
+				f.Hint = kinds.OmitExclude(f.Hint)
 			}
 			findings[i] = f.in(cluster)
 		}

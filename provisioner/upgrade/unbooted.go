@@ -101,21 +101,28 @@ func (b nextBoot) needsOnlyReboot(image string, target Version) bool {
 	return b.ordered == image && (b.unknown || b.unbooted != "" && v == target)
 }
 
-// refusal returns the reason why a node can neither install an image nor just reboot into it.
-func (b nextBoot) refusal(node, host, image string, target Version) (f Finding, refused bool) {
+const (
+	discardHint = "drain it, and discard that installation with `talosctl rollback --endpoints HOST --nodes HOST`, which reboots it"
+	repeatHint  = "repeat the command"
+)
+
+// refusal returns the reason why a node can neither install an image nor just reboot into it. then says how to go on after the remedy.
+func (b nextBoot) refusal(node, host, image string, target Version, then string) (f Finding, refused bool) {
 	const harm = "another installation would delete the version that it runs"
 	switch {
 	case b.needsOnlyReboot(image, target):
 		return f, false
 	case b.unbooted != "":
 		f = Find(CodeUnbooted, node, "it has installed %s without booting it, and that is not known to be %s; %s", b.unbooted, image, harm)
+		f.Hint = discardHint
 	case b.unknown && b.ordered != "":
 		f = Find(CodeUnbooted, node, "it may have installed %s without booting it; %s", b.ordered, harm)
 		// If nothing was installed, a rollback would boot an older version.
-		f.Hint = "drain it, and boot what is on its disk with `talosctl reboot --endpoints HOST --nodes HOST`; then repeat the command"
+		f.Hint = "drain it, and boot what is on its disk with `talosctl reboot --endpoints HOST --nodes HOST`"
 	default:
 		return f, false
 	}
+	f.Hint += "; then " + then
 	return f.at(host), true
 }
 
@@ -143,9 +150,10 @@ func noteUnbooted(_ planner, m Machine, _ *PlanNode) []Finding {
 	if b.unbooted == "" {
 		return nil
 	}
-	f := Find(CodeUnbooted, m.Name, "it has installed %s, and starts that at its next reboot", b.unbooted).at(m.Host)
-	f.Blocks, f.Hint = ScopeNote, strings.TrimSuffix(f.Hint, "; then repeat the command")
-	return []Finding{f}
+	f := Find(CodeUnbooted, m.Name, "it has installed %s, and starts that at its next reboot", b.unbooted)
+	f.Blocks = ScopeNote
+	f.Hint = discardHint
+	return []Finding{f.at(m.Host)}
 }
 
 // resumeFindings are those of a task that resumes before or in its installation. It comes first, so a refusal blocks the run.
@@ -167,7 +175,7 @@ func (m Machine) installFindings(image string, target Version) []Finding {
 		return nil
 	}
 	b := m.nextBoot()
-	f, refused := b.refusal(m.Name, m.Host, image, target)
+	f, refused := b.refusal(m.Name, m.Host, image, target, repeatHint)
 	switch {
 	case refused:
 	case b.needsOnlyReboot(image, target):

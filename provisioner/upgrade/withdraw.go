@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
@@ -53,9 +52,8 @@ func (r *Runner) requireNoUnbooted(ctx context.Context, n Record) error {
 	}
 	m := r.surveyNode(ctx, Member{Name: n.Node, Host: n.Host})
 	m.Last, m.orderNote = n, notes[n.Host]
-	if f, refused := m.nextBoot().refusal(n.Node, n.Host, "the inventory's version", Version{}); refused && m.Running.Reached {
-		hint := strings.Replace(f.Hint, "repeat the command", "run "+resumeHint, 1)
-		return fmt.Errorf("%w: %s has installed %s without booting it (%s): %s", ErrParked, n.Node, n.Target, f.Code, verdict.FillHint(hint, r.o.Cluster, n.Host))
+	if f, refused := m.nextBoot().refusal(n.Node, n.Host, "the inventory's version", Version{}, "run "+resumeHint); refused && m.Running.Reached {
+		return fmt.Errorf("%w: %s has installed %s without booting it (%s): %s", ErrParked, n.Node, n.Target, f.Code, verdict.FillHint(f.Hint, r.o.Cluster, n.Host))
 	}
 	return nil
 }

@@ -146,6 +146,8 @@ type UpgradeInfo struct {
 	Error    string        `json:"error,omitempty"`
 	Findings []string      `json:"findings,omitempty"`
 	Nodes    []UpgradeNode `json:"nodes"`
+	// Withdrawn means that this work has stopped because the change is no longer wanted.
+	Withdrawn bool `json:"withdrawn,omitempty"`
 	// Progress also counts the nodes that wait for their first turn, which Nodes omits.
 	Progress RolloutProgress `json:"progress,omitzero"`
 	// Abandoned is only in the answer to abandoning the upgrade. It has the format of

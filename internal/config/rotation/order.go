@@ -3,7 +3,6 @@ package rotation
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 )
 
@@ -84,8 +83,3 @@ func issuers(members []Member, name string) (before, after map[string]string) {
 	delete(after, "")
 	return before, after
 }
-
-var excludeClause = regexp.MustCompile(`,? or skip (it|the node) with --exclude`)
-
-// OmitExclude removes from a rollout's hint the offer to skip a node, because every member must get each pass.
-func OmitExclude(hint string) string { return excludeClause.ReplaceAllString(hint, "") }

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/jobs/diskwipe"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/observation"
@@ -147,7 +146,7 @@ func (w *Wipe) planReboot(ctx context.Context) (found []upgrade.Finding, err err
 	}
 	w.reboot = u
 	for _, f := range w.rebootPlan.All() {
-		f.Hint = rotation.OmitExclude(f.Hint)
+		f.Hint = rollout.OmitExclude(f.Hint)
 		switch {
 		case f.Code == upgrade.CodeCheckPassed, f.Code == upgrade.CodeCheckFailed: // guardFindings has them
 		case f.Blocks == upgrade.ScopeRun, f.Node == w.node.Name, f.Node == "":
