@@ -119,7 +119,7 @@ func (absent) Volumes(context.Context, string) ([]talos.Volume, error)        { 
 func (absent) HostData(context.Context, string) ([]string, error)             { return nil, nil }
 func (absent) VIPs(context.Context, string) ([]talos.VIP, error)              { return nil, nil }
 func (absent) ResignVIPs(context.Context, string) error                       { return errors.ErrUnsupported }
-func (absent) EtcdEmpty(context.Context, string) (bool, error)                { return false, talos.ErrNotSupported }
+func (absent) EtcdEmpty(context.Context, string) (bool, error)                { return false, errors.ErrUnsupported }
 func (absent) Pull(context.Context, string, string, func(string)) error       { return talos.ErrNotSupported }
 func (absent) Kubeconfig(context.Context, string) ([]byte, error)             { return nil, errNoTalosAccess }
 func (absent) Components(context.Context, string) (map[talos.Component]talos.ComponentSpec, error) {

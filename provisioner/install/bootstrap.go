@@ -258,6 +258,9 @@ func notWaiting(n inventory.Node, r talos.Running) string {
 // the same while it pulls its image. fresh means that this run has seen the node in maintenance.
 func mayHaveData(ctx context.Context, admin wholeAdmin, name, host string, fresh bool) string {
 	empty, err := admin.EtcdEmpty(ctx, host)
+	if errors.Is(err, errors.ErrUnsupported) { // the client cannot ask
+		empty, err = fresh, nil
+	}
 	switch {
 	case fresh && errors.Is(err, talos.ErrNotSupported), fresh && errors.Is(err, talos.ErrNotAuthorized): // nothing better is to be had
 	case err != nil:

@@ -27,10 +27,11 @@ type historyKeeper interface {
 	History(cluster string) ([]store.Past, error)
 }
 
+var _ historyKeeper = (*store.Store)(nil)
+
 // addKinds looks up the kind of job behind each event, so that a reboot is not reported as an upgrade.
-func addKinds(s Store, items []item) {
-	keeper, able := s.(historyKeeper)
-	if !able {
+func addKinds(keeper historyKeeper, items []item) {
+	if keeper == nil {
 		return
 	}
 	history, _ := keeper.History("") // a label is no reason to delay a message

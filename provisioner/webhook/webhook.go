@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -70,6 +71,7 @@ const (
 // Sender sends messages to receivers.
 type Sender struct {
 	opts      Options
+	history   historyKeeper // nil for a Store without one
 	followers []*follower
 }
 
@@ -94,7 +96,7 @@ func New(o Options) (*Sender, error) {
 			*d.value = d.fallback
 		}
 	}
-	s := &Sender{opts: o}
+	s := &Sender{opts: o, history: adapt.Or[historyKeeper](o.Store, nil)}
 	names := map[string]bool{}
 	for i, r := range o.Receivers {
 		to, err := r.target()

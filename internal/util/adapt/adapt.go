@@ -1,6 +1,6 @@
 // Package adapt completes the arguments of released constructors. A released interface cannot get a method, so a value
-// from another program may lack some that the product's own values have. The constructor fills these in once, in the
-// adapt.go of its package, and no other code asks what a value can do.
+// from another program may lack some that the product's own values have. The constructor fills these in once, so that
+// the code behind it need not ask what a value can do.
 package adapt
 
 // Or returns value if it has the methods of T, and otherwise fallback.
