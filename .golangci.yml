@@ -83,7 +83,7 @@ linters:
       - path: ^e2e/talosnode/
         text: SA1019
       # Tests, emulators and the generators of the manual are not shipped.
-      - path: _test\.go$|^(e2e|docs)/
+      - path: _test\.go$|^(e2e|docs|internal/testutil)/
         linters: [gosec]
       # A path from a flag or the environment is the user's own choice. The servers keep this rule.
       - path: ^(cmd|internal/(cli|setup|safety/reach|util/owner))/

@@ -9,7 +9,7 @@ import (
 	"github.com/talos-provision/provision/pxe/assets"
 )
 
-// These are the released types of the installer.
+// Action and the other types are the released ones of the installer.
 type (
 	Action       = install.Action
 	Admin        = install.Admin

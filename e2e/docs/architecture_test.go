@@ -108,12 +108,12 @@ func TestAnAreaImportsOnlyWhatItsDocumentationAllows(t *testing.T) {
 	indented := regexp.MustCompile(`(?m)^//\t(.*)$`)
 	for _, from := range listPackages(t, "internal") {
 		area := "internal/" + strings.Split(from, "/")[1]
-		allowed := []string{area}
+		allowed := area
 		for _, line := range indented.FindAllStringSubmatch(userdocs.Text(t, root, area+"/doc.go"), -1) {
-			allowed = append(allowed, strings.Fields(line[1])...)
+			allowed += " " + line[1]
 		}
 		for _, to := range importsOf(t, from) {
-			if !slices.ContainsFunc(allowed, func(top string) bool { return strings.HasPrefix(to+"/", top+"/") }) {
+			if !slices.ContainsFunc(strings.Fields(allowed), func(top string) bool { return strings.HasPrefix(to+"/", top+"/") }) {
 				t.Errorf("%s imports %s, which %s/doc.go does not allow", from, to, area)
 			}
 		}

@@ -95,6 +95,7 @@ func inventoryCheck(c *settings.File, allowlist func() (settings.Git, reach.Reme
 	}
 }
 
+// NewGitSource returns the source that the settings below serve.git describe. It fetches nothing yet.
 func NewGitSource(git settings.Git, checkouts string, options source.Options) (*source.Source, error) {
 	return source.NewGit(source.GitOptions{
 		Options: options, URL: git.URL, Branch: git.Branch, Path: git.Path, Poll: git.Poll, Folder: checkouts,

@@ -22,6 +22,8 @@ type commitPlanner interface {
 	PlanCommit(ctx context.Context, cluster string, inUse source.Generation, p source.Proposal) (web.CommitPlan, error)
 }
 
+var _ inspector = (*source.Source)(nil)
+
 // PlanCommit says what the head of a branch of the daemon's remote would change in a cluster. It stores nothing.
 func (d *Daemon) PlanCommit(ctx context.Context, cluster, commit string) (plan web.CommitPlan, err error) {
 	d.mu.Lock()

@@ -107,8 +107,8 @@ type memberLister interface {
 	Members(ctx context.Context, host string) ([]talos.ClusterMember, error)
 }
 
-// absent stands in for the methods that another program's Admin lacks. A check that needs one is reported as not done.
-// Lists are empty instead, because an unreadable one would hold every node.
+// absent stands in for the methods that another program's Admin lacks. It also completes noAccess. Most of its calls fail,
+// but its lists are empty, because an unreadable one would hold every node.
 type absent struct{}
 
 var errNoTalosAccess = errors.New("there is no access to its Talos API")

@@ -39,7 +39,7 @@ func TestI22ARestorePrefersACleanSnapshotAndNamesTheNewerOne(t *testing.T) {
 			marked := s.backUpUnder(talos.AlarmNoSpace, "full")
 			s.clusterID = clusterID
 			for _, request := range []web.RestoreRequest{{}, {Snapshot: marked}} {
-				plan, err := s.newRestore(t.Context(), request).Plan(t.Context())
+				plan, err := s.newRestore(request).Plan(t.Context())
 				if err != nil || len(plan.Refusals) > 0 || strings.HasSuffix(plan.Snapshot.Location, marked) != (request.Snapshot != "") ||
 					strings.Count(strings.Join(plan.Notes, "\n"), marked) != 1 {
 					t.Errorf("with --snapshot %q, the plan is %+v, %v", request.Snapshot, plan, err)

@@ -29,7 +29,7 @@ func (s *site) stale() (names []string) {
 
 func (s *site) plan(request web.RestoreRequest) web.RestorePlan {
 	s.t.Helper()
-	plan, err := s.newRestore(s.t.Context(), request).Plan(s.t.Context())
+	plan, err := s.newRestore(request).Plan(s.t.Context())
 	must(s.t, err)
 	return plan
 }
@@ -164,7 +164,7 @@ func TestAStaleMemberThatWasWipedByHandAndHasRejoinedIsNotStale(t *testing.T) {
 		s := withStaleMembers(t)
 		staleAfterAJob := func(want ...string) {
 			t.Helper()
-			cluster := s.newRestore(t.Context(), web.RestoreRequest{}).cluster
+			cluster := s.newRestore(web.RestoreRequest{}).cluster
 			must(t, cluster.Identify(t.Context(), nil))
 			if must(t, cluster.NoteInstalled("job")); !slices.Equal(s.stale(), want) {
 				t.Errorf("stale are %q, want %q", s.stale(), want)

@@ -186,7 +186,7 @@ func dataOf(snapshot []byte) string {
 func (s *site) loseQuorum() { s.controlPlanes[1].data, s.controlPlanes[2].data = "", "" }
 
 // newRestore returns the restore of a new process.
-func (s *site) newRestore(ctx context.Context, request web.RestoreRequest) *Restore {
+func (s *site) newRestore(request web.RestoreRequest) *Restore {
 	s.t.Helper()
 	if request.Cluster = "prod"; request.Identities == "" {
 		request.Identities = web.Identities(s.key)
@@ -221,7 +221,7 @@ func (s *site) newRestore(ctx context.Context, request web.RestoreRequest) *Rest
 }
 
 func (s *site) restore(ctx context.Context, request web.RestoreRequest) error {
-	r := s.newRestore(ctx, request)
+	r := s.newRestore(request)
 	plan, err := r.Plan(ctx)
 	if err == nil && len(plan.Refusals) > 0 {
 		err = fmt.Errorf("refused: %+v", plan.Refusals)

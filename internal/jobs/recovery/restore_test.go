@@ -71,7 +71,7 @@ func TestI12ARefusedRestoreTouchesNothing(t *testing.T) {
 				s, request := newSite(t), web.RestoreRequest{}
 				s.loseQuorum()
 				tt.prepare(s, &request)
-				r := s.newRestore(t.Context(), request)
+				r := s.newRestore(request)
 				plan, err := r.Plan(t.Context())
 				if err != nil || len(plan.Refusals) != 1 || plan.Refusals[0].Code != tt.code || plan.Digest != "" {
 					t.Errorf("the plan is %+v, %v; want only the refusal %s", plan, err, tt.code)
@@ -92,7 +92,7 @@ func TestAnUnknownSnapshotOrControlPlaneIsAnInvalidRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		for _, request := range []web.RestoreRequest{{Snapshot: "etcd-none"}, {Lost: []string{"w-1"}}} {
-			if _, err := s.newRestore(t.Context(), request).Plan(t.Context()); !errors.Is(err, web.ErrInvalid) {
+			if _, err := s.newRestore(request).Plan(t.Context()); !errors.Is(err, web.ErrInvalid) {
 				t.Errorf("%+v: %v", request, err)
 			}
 		}
@@ -146,7 +146,7 @@ func TestAnUnfinishedRestoreKeepsItsSnapshot(t *testing.T) {
 		s := newSite(t)
 		s.killAfterWipe(web.RestoreRequest{AcceptDataLoss: true})
 		later := s.backUp("a later backup")
-		plan, err := s.newRestore(t.Context(), web.RestoreRequest{Snapshot: later}).Plan(t.Context())
+		plan, err := s.newRestore(web.RestoreRequest{Snapshot: later}).Plan(t.Context())
 		if err != nil || len(plan.Refusals) != 1 || plan.Refusals[0].Code != "restore-unfinished" {
 			t.Errorf("the plan for another snapshot is %+v, %v", plan, err)
 		}
@@ -178,7 +178,7 @@ func TestI15NothingIsWipedIfTheClusterHasChangedSinceThePlan(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t)
 			s.loseQuorum()
-			r := s.newRestore(t.Context(), web.RestoreRequest{})
+			r := s.newRestore(web.RestoreRequest{})
 			plan, err := r.Plan(t.Context())
 			if must(t, err); plan.Digest == "" {
 				t.Fatalf("the plan is refused: %+v", plan.Refusals)

@@ -41,7 +41,7 @@ func TestI22AStaleDefaultIsRefusedIfAnotherStateHasNewerBackups(t *testing.T) {
 		s.loseQuorum()
 		s.backUpAs(anotherID, snapshotOf("prod", "the daemon's"))
 		s.backUpAs("aaaaaaaaaaaaaaaa", snapshotOf("another site", "theirs"))
-		plan, err := s.newRestore(t.Context(), web.RestoreRequest{}).Plan(t.Context())
+		plan, err := s.newRestore(web.RestoreRequest{}).Plan(t.Context())
 		if err != nil || len(plan.Refusals) != 1 || plan.Refusals[0].Code != "snapshot-ambiguous" {
 			t.Fatalf("the plan is %+v, %v", plan, err)
 		}
@@ -74,7 +74,7 @@ func TestI22TheDefaultSnapshotAmongThoseOfOtherStates(t *testing.T) {
 				if tt.stateLost {
 					s.clusterID = "aaaaaaaaaaaaaaaa"
 				}
-				plan, err := s.newRestore(t.Context(), web.RestoreRequest{}).Plan(t.Context())
+				plan, err := s.newRestore(web.RestoreRequest{}).Plan(t.Context())
 				noted := slices.ContainsFunc(plan.Notes, func(note string) bool { return strings.Contains(note, newer) })
 				if err != nil || len(plan.Refusals) > 0 || (filepath.Base(plan.Snapshot.Location) == newer) != tt.chosen || noted != tt.noted {
 					t.Errorf("the plan is %+v, %v", plan, err)
@@ -112,7 +112,7 @@ func TestASurvivorIsOfferedIfThereIsNoBackup(t *testing.T) {
 		s.loseQuorum()
 		s.controlPlanes[0].raftIndex = 1
 		must(t, os.RemoveAll(s.backups.Location()))
-		if _, err := s.newRestore(t.Context(), web.RestoreRequest{}).Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "take prod --without-quorum") {
+		if _, err := s.newRestore(web.RestoreRequest{}).Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "take prod --without-quorum") {
 			t.Error(err)
 		}
 	})

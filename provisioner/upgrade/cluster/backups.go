@@ -16,7 +16,7 @@ import (
 type Backups struct{ etcd backup.Etcd }
 
 // NewBackups returns a web.ErrInvalid if no storage is configured. It contacts nothing.
-func NewBackups(ctx context.Context, o Options) (*Backups, error) {
+func NewBackups(_ context.Context, o Options) (*Backups, error) {
 	c := o.handle()
 	repository, err := o.repository(c)
 	if err != nil {

@@ -14,7 +14,7 @@ type Restore struct {
 }
 
 // NewRestore reads the request. by names the person who asks. The request in the options is ignored.
-func NewRestore(ctx context.Context, o Options, request web.RestoreRequest, by string) (*Restore, error) {
+func NewRestore(_ context.Context, o Options, request web.RestoreRequest, by string) (*Restore, error) {
 	o.Request = web.UpgradeRequest{Cluster: request.Cluster}
 	c := o.handle()
 	repository, err := o.repository(c)
