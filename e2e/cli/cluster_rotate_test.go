@@ -2,10 +2,12 @@ package cli_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -21,6 +23,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/internal/cli"
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -278,4 +281,27 @@ talos:
 	s.wantAccess(true, next.Value)
 	s.wantAccess(false, s.first.Value)
 	s.wantNoLeak(d.log.String(), s.first, next)
+}
+
+func TestARotationThatIsInterruptedBetweenItsPassesSaysHowToGoOn(t *testing.T) {
+	t.Parallel()
+	s := newRotationSite(t, fleet.Config{}, 1)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	errOut := &watcher{see: `pass "accept"`, then: cancel}
+	args := []string{"cluster", "rotate", "prod", "--secrets", "talos-ca", "--yes", "--single-node", "--config", s.ConfigFile()}
+	status := cli.Run(ctx, args, cli.Caller{Out: io.Discard, ErrOut: errOut})
+	s.wantPass(rotation.Accept)
+	_, said, _ := strings.Cut(errOut.text.String(), "provision: ")
+	result{status: status, err: said}.says(t, exitInterrupted, rotatedBundle, "`provision cluster rotate prod`")
+}
+
+func TestARotationWithoutTheKubernetesAPIProposesNoFlagThatItLacks(t *testing.T) {
+	t.Parallel()
+	s := newRenderedSite(t, fleet.Config{Clusters: oneAndOne}, "v1.35.0", "# none\n")
+	r := provision(t, "cluster", "rotate", "prod", "--dry-run", "--config", s.ConfigFile())
+	r.says(t, exitRefused, string(upgrade.CodeKubernetesAPI))
+	if said := r.out + r.err; strings.Contains(said, "--no-drain") || strings.Contains(said, "--kubeconfig") {
+		t.Error(said)
+	}
 }

@@ -13,10 +13,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/cli"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -246,4 +248,26 @@ func (s *jobSite) refusesOtherJobs(kind, id string) {
 	if jobs := s.jobs(); len(jobs) != 1 {
 		s.t.Errorf("the refused jobs have left a history: %+v", jobs)
 	}
+}
+
+func TestACommandThatDetachesFromASilentDaemonDoesNotPromiseThatItsJobContinues(t *testing.T) {
+	t.Parallel()
+	s := newJobSite(t, false)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var out, errOut logBuffer
+	ended := make(chan int, 1)
+	go func() {
+		args := []string{"reboot", "--cluster", "prod", "--node", "node-04", "--no-drain", "--yes", "-o", "json", "--config", s.ConfigFile()}
+		ended <- cli.Run(ctx, args, cli.Caller{Out: &out, ErrOut: &errOut})
+	}()
+	s.daemon.until("the hook", s.hookWaits)
+	s.daemon.until("the command to follow its job", func() bool { return out.String() != "" })
+	s.daemon.signal(syscall.SIGSTOP)
+	cancel()
+	status := <-ended
+	s.daemon.signal(syscall.SIGCONT)
+	result{status: status, err: errOut.String()}.says(t, exitInterrupted, "provision status")
+	s.provision("status").says(t, exitDone)
+	s.daemon.stop()
 }

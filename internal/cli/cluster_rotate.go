@@ -173,6 +173,8 @@ func (j *rotationJob) finishPass(ctx context.Context) (*passJob, error) {
 		switch {
 		case errors.Is(err, errPassDone):
 			return pass, nil
+		case errors.Is(err, errInterruptedEarly): // that is only true of this rollout
+			return nil, &statusError{exitInterrupted, fmt.Sprintf("interrupted: %s has the unfinished rotation; continue it with %s", rootForReports(j.file.Path), j.again())}
 		case err == nil, pass.wasWithdrawn():
 		case pass.ended.Outcome != "" || !j.followDaemon(ctx):
 			return nil, err
@@ -266,7 +268,19 @@ func (j *passJob) plan(ctx context.Context) (err error) {
 	return j.rolloutJob.plan(ctx)
 }
 
+// fitHintToRotation keeps a rollout's finding from proposing flags that `cluster rotate` does not have.
+func fitHintToRotation(f upgrade.Finding) upgrade.Finding {
+	f.Hint = rollout.OmitExclude(f.Hint)
+	if f.Code == upgrade.CodeKubernetesAPI {
+		f.Hint = "a rotation needs the Kubernetes API: check that the cluster endpoint responds from the host of the daemon, or from this one if there is none"
+	}
+	return f
+}
+
 func (j *passJob) review() error {
+	for i, f := range j.planned.Findings {
+		j.planned.Findings[i] = fitHintToRotation(f)
+	}
 	if err := j.rolloutJob.review(); err != nil {
 		return err
 	}

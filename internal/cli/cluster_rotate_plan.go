@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -188,8 +187,7 @@ func (j *rotationJob) checkBeginning(ctx context.Context, plan upgrade.Plan) err
 	}
 	for _, f := range plan.All() {
 		if f.Blocks != upgrade.ScopeNote || f.Code == upgrade.CodeNodeForeign {
-			f.Hint = rollout.OmitExclude(f.Hint)
-			refuse("%s", f)
+			refuse("%s", fitHintToRotation(f))
 		}
 	}
 	controlPlanes := 0

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -66,8 +67,7 @@ func (s *session) follow(ctx context.Context, d client, w work) error {
 	stop()
 	switch {
 	case streaming.Err() != nil:
-		return &statusError{exitInterrupted, fmt.Sprintf("detached: %s continues in the daemon. Follow it with `%s` or `%s`, or stop it with `%s`",
-			w.name, s.flags.propose("watch"), s.flags.propose("events", "--follow"), s.flags.propose("stop"))}
+		return s.reportDetached(ctx, d, w)
 	case err != nil:
 		return err
 	}
@@ -75,6 +75,19 @@ func (s *session) follow(ctx context.Context, d client, w work) error {
 		s.log.Warn("cannot read the last events; see `provision events` later", "error", err)
 	}
 	return nil
+}
+
+// reportDetached asks the daemon once more, because the wait for a job is silent about a daemon that has gone away.
+func (s *session) reportDetached(ctx context.Context, d client, w work) error {
+	const patience = 5 * time.Second
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer cancel()
+	if _, err := d.Planning(ctx); err != nil && !errors.Is(err, web.ErrNotFound) { // an older daemon lacks the route, but has answered
+		return &statusError{exitInterrupted, fmt.Sprintf("detached: the daemon does not respond, so it is unknown whether %s continues. Check the daemon, and then `%s`",
+			w.name, s.flags.propose("status"))}
+	}
+	return &statusError{exitInterrupted, fmt.Sprintf("detached: %s continues in the daemon. Follow it with `%s` or `%s`, or stop it with `%s`",
+		w.name, s.flags.propose("watch"), s.flags.propose("events", "--follow"), s.flags.propose("stop"))}
 }
 
 // tell shows an event: as data with -o json or yaml, otherwise on the board or as a short line.

@@ -101,10 +101,12 @@ func rerunStatus(outcome, message string) error {
 	return outcomeStatus(outcome, message, again)
 }
 
+var errInterruptedEarly = &statusError{exitInterrupted, "interrupted: nothing was touched"}
+
 // planError returns the error of a job that could not be planned.
 func planError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
-		return &statusError{exitInterrupted, "interrupted: nothing was touched"}
+		return errInterruptedEarly
 	}
 	return err
 }

@@ -140,6 +140,6 @@ func (a *app) askYes(ctx context.Context) error {
 		}
 		return &statusError{exitRefused, "not confirmed: nothing was touched"}
 	case <-ctx.Done():
-		return &statusError{exitInterrupted, "interrupted: nothing was touched"}
+		return errInterruptedEarly
 	}
 }

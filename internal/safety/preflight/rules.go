@@ -182,7 +182,7 @@ func silent(r request) (text, hint string) {
 
 func deadButAnswers(r request) (text, hint string) {
 	return when(r.System != observation.Silent && r.consent.Dead && !r.consent.Begun, "the node is not dead: its Talos API responds at %s", r.Host),
-		"omit --dead: a live node leaves the cluster gracefully, and no data is lost"
+		"omit --dead: a live node leaves the cluster gracefully"
 }
 
 func unproven(r request) (text, hint string) {

@@ -26,7 +26,7 @@ var removalChecks = []struct {
 	{CodeUnfinished, upgrade.ScopeRun, "`provision resume` continues it, or ends it if the inventory no longer asks for it", func(_ *Removal, s situation) string {
 		return withPrefix("a rollout of the cluster is unfinished: ", s.unfinished)
 	}},
-	{CodeAlive, upgrade.ScopeRun, "omit --dead: a node that is alive leaves the cluster by itself, and no data is lost", func(r *Removal, s situation) string {
+	{CodeAlive, upgrade.ScopeRun, "omit --dead: a node that is alive leaves the cluster by itself", func(r *Removal, s situation) string {
 		if !r.Dead || s.begun || s.System != observation.Silent || s.object == nil || !s.object.Ready {
 			return ""
 		}
