@@ -9,7 +9,9 @@ import (
 	"github.com/talos-provision/provision/pxe/assets"
 )
 
-// Action and the other types are the released ones of the installer.
+// These are the released types of the installer.
+//
+//nolint:revive // package install documents each of them
 type (
 	Action       = install.Action
 	Admin        = install.Admin
