@@ -32,6 +32,9 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	if m.RunsConfig() {
 		p.configured = m
 	}
+	if switchedOff(m) {
+		p.poweredOffBy = m.Record.Run
+	}
 	if mistake := c.checkFile(&p, m, request); mistake != nil {
 		if request.doesWithout(mistake) && !p.Reinstall { // what a wipe destroys is only known with the secrets
 			return c.judgeWithoutSecrets(ctx, p, m, request, unfinished, mistake)
@@ -266,6 +269,7 @@ func switchedOff(m *observation.Machine) bool {
 func (p PlanNode) refuseLeftOff(r store.Node) PlanNode {
 	f := held(CauseConfigured, "run %s powered it off to wipe and reinstall it, and was interrupted", r.Run)
 	f.Hint = fmt.Sprintf("to keep what is on its disks, run provision bmc power on --cluster %s --node %s; to wipe and reinstall it, pass it to --reinstall", p.Cluster, p.Node)
+	p.poweredOffBy = "" // this failure says it already
 	return p.refuse(f)
 }
 
@@ -321,8 +325,13 @@ func (p PlanNode) decide(action Action, reason string) PlanNode {
 	return p
 }
 
-// refuse returns the node with the action fail or hold.
+// refuse returns the node with the action fail or hold. The refusal replaces the record of an interrupted run, so it
+// is the last chance to say why the machine is off (I6).
 func (p PlanNode) refuse(f *Failure) PlanNode {
+	if p.poweredOffBy != "" {
+		f = new(*f) // several nodes may share it
+		f.Err = fmt.Errorf("%w; the machine is off, because run %s powered it off and was interrupted", f.Err, p.poweredOffBy)
+	}
 	p.Action = ActionFail
 	if f.Hold {
 		p.Action = ActionHold

@@ -54,3 +54,18 @@ func TestEachSkippedNodeGetsItsOwnReason(t *testing.T) {
 		}
 	}
 }
+
+func TestI6ARefusalNamesTheInterruptedRunThatLeftTheMachineOff(t *testing.T) {
+	t.Parallel()
+	invalid := inventory.Node{Cluster: "a", Name: "node-1", Install: true, KernelArgs: wipeArg + "=system"}
+	for power, want := range map[bmc.PowerState]bool{bmc.Off: true, bmc.On: false} {
+		m := &observation.Machine{
+			BMC:    bmc.Identity{PowerState: power},
+			Record: store.Node{Run: "run-17", State: string(Armed), Step: string(stepOff)},
+		}
+		p := new(Controller).judge(t.Context(), invalid, m, Request{}, "run-17")
+		if p.Cause != CauseArguments || strings.Contains(p.Reason, "run-17") != want {
+			t.Errorf("with power %s: %s: %s", power, p.Cause, p.Reason)
+		}
+	}
+}

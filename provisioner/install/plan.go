@@ -109,7 +109,9 @@ type PlanNode struct {
 	record store.Node
 	// installedBy is the run that had installed the machine when the plan was made.
 	installedBy string
-	role        observation.Role
+	// poweredOffBy is the interrupted run that has left the machine off.
+	poweredOffBy string
+	role         observation.Role
 	// configured is the observation, if a configured Talos answers at host.
 	configured *observation.Machine
 	// empty means that the machine is in maintenance. volumes are those on its disks, if they were read.
