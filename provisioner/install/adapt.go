@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/vip"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/internal/util/adapt"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -60,6 +61,13 @@ func adaptProber(p Prober) maintenanceCalls {
 		disks:   adapt.Or[preflight.DiskProber](p, nil),
 		volumes: adapt.Or[preflight.VolumeWiper](p, nil),
 	}
+}
+
+// adaptConfigs returns nil for a source that does not know which line chose an install disk.
+func adaptConfigs(c Configs) diskOriginReader { return adapt.Or[diskOriginReader](c, nil) }
+
+type diskOriginReader interface {
+	DiskOrigin(inventory.Node) string
 }
 
 type etcdReader interface {

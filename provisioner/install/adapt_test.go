@@ -4,8 +4,11 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/internal/testutil/adapttest"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
+
+var _ diskOriginReader = machineconfig.Source{}
 
 func TestNeitherTheProductNorTheModelNeedsAFallback(t *testing.T) {
 	t.Parallel()

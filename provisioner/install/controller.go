@@ -182,10 +182,11 @@ type Controller struct {
 	earlierCounted bool
 
 	// mu protects the fields below, and opts.Power and opts.Budgets.
-	mu        sync.Mutex
-	inventory Inventory
-	running   map[string]*run  // the runs that have not ended, by cluster
-	nodes     map[string]*node // the nodes of these runs, by cluster/name
+	mu          sync.Mutex
+	inventory   Inventory
+	diskOrigins diskOriginReader
+	running     map[string]*run  // the runs that have not ended, by cluster
+	nodes       map[string]*node // the nodes of these runs, by cluster/name
 	// switched are those of these nodes that a power driver may switch.
 	switched []*node
 	// sources are the nodes of the runs by the address that they last used.
@@ -220,13 +221,14 @@ func New(opts Options) (*Controller, error) {
 		saveRecord:  opts.Store.Record,
 		connectAPI:  bootstrap.Connect,
 
-		inventory: opts.Inventory,
-		running:   map[string]*run{},
-		nodes:     map[string]*node{},
-		sources:   map[netip.Addr]*node{},
-		boots:     map[string]notedBoot{},
-		etcdTurns: map[string]*semaphore.Weighted{},
-		configs:   map[string]renderedConfig{},
+		inventory:   opts.Inventory,
+		diskOrigins: adaptConfigs(opts.Inventory.Configs),
+		running:     map[string]*run{},
+		nodes:       map[string]*node{},
+		sources:     map[netip.Addr]*node{},
+		boots:       map[string]notedBoot{},
+		etcdTurns:   map[string]*semaphore.Weighted{},
+		configs:     map[string]renderedConfig{},
 	}, nil
 }
 

@@ -11,6 +11,7 @@ import (
 func (c *Controller) SetInventory(next Inventory) {
 	c.mu.Lock()
 	c.inventory = next
+	c.diskOrigins = adaptConfigs(next.Configs)
 	for id := range c.configs {
 		if c.nodes[id] == nil {
 			delete(c.configs, id)

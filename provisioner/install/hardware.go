@@ -20,9 +20,9 @@ func (n *node) noteHardware(o talos.Observation) {
 // the configs can tell it. It proposes one of the disks of a machine in maintenance, which may be nil.
 func (c *Controller) withDiskHint(n inventory.Node, disks []talos.Disk, f *Failure) *Failure {
 	c.mu.Lock()
-	configs, canTell := c.inventory.Configs.(interface{ DiskOrigin(inventory.Node) string })
+	configs := c.diskOrigins
 	c.mu.Unlock()
-	if !canTell {
+	if configs == nil {
 		return f
 	}
 	if origin := configs.DiskOrigin(n); origin != "" {

@@ -30,11 +30,13 @@ func (o observed) of(active machineconfig.Config) machineconfig.Config {
 // none, or it has a change that newer versions of Talos make without a reboot, or a selector that may select the same.
 func (d Node) observe(ctx context.Context, r Reader, host string) (seen observed, err error) {
 	if d.NeedsHardware() {
-		hw, err := r.Hardware(ctx, host)
-		if err != nil { // otherwise a plan and its rollout could disagree about what breaks (I14)
+		switch hw, err := r.Hardware(ctx, host); {
+		case errors.Is(err, errors.ErrUnsupported): // another program's client; the selectors are compared as written
+		case err != nil: // otherwise a plan and its rollout could disagree about what breaks (I14)
 			return seen, fmt.Errorf("evaluate the selectors of its machine config: %w", err)
+		default:
+			seen.hardware = &hw
 		}
-		seen.hardware = &hw
 	}
 	pins := d.Active.Hostname() == "" && d.Whole.Hostname() != "" && slices.Contains(d.Breaks(), machineconfig.BreaksHostname)
 	versioned := d.NeedsVersion()

@@ -95,6 +95,7 @@ func TestI14TheHardwareIsOnlyReadForAChangedSelectorAndMustThenBeKnown(t *testin
 		{install: "diskSelector: {model: SYS}"},
 		{install: "diskSelector: {model: DATA}", reinstalls: true},
 		{install: "diskSelector: {model: SYS}", node: installed{silent}, err: silent},
+		{install: "diskSelector: {model: DATA}", node: installed{errors.ErrUnsupported}, reinstalls: true},
 		{install: "disk: /dev/sda, extraKernelArgs: [a]", node: installed{silent}},
 	} {
 		wanted, err := machineconfig.Parse([]byte("machine: {type: worker, install: {" + tt.install + "}}"))
