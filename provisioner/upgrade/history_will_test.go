@@ -183,8 +183,8 @@ func (h *history) noteJob(j *job) func(error) {
 // isGivenUp reports whether a person has told a job to go on without a node whose turn has begun. An exclusion by git only
 // counts if the node has failed after its change was ordered, and the person has confirmed a plan without it.
 func (h *history) isGivenUp(b *box, j *job) bool {
-	if j.request.Exclude != "" {
-		return j.request.Exclude == b.Name
+	if j.request.Exclude == b.Name {
+		return true
 	}
 	broken := h.records[b.Name].State == upgrade.Failed && !h.will.turns[b.Name].committed.IsZero()
 	return broken && h.will.orders[tagOf(j.request)] != nil && slices.Contains(j.excludedByGit, b.Name)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
@@ -146,10 +147,10 @@ func (*site) AskedValues(_ source.Generation, n inventory.Node, values []string)
 func (j *job) obey(tree *inventory.Tree) {
 	p := tree.Nodes[0].Upgrade
 	j.o.Windows, j.o.BMCRescue, j.o.SingleNode, j.o.Granted = p.Windows, p.BMCRescue, p.SingleNode, policyOf(tree, nil).Granted
-	j.o.Exclude, j.excludedByGit = strings.Fields(cmp.Or(j.request.Exclude, p.Exclude)), strings.Fields(p.Exclude)
-	if j.request.Exclude == "" {
-		j.o.ExcludedByInventory = j.excludedByGit
-	}
+	excluded := rollout.MergeExclusions(j.request.Exclude, p.Exclude, j.request.Continue)
+	j.o.Exclude = strings.Fields(strings.ReplaceAll(excluded, ",", " "))
+	j.o.ExcludedByInventory = slices.DeleteFunc(slices.Clone(j.o.Exclude), func(name string) bool { return name == j.request.Exclude })
+	j.excludedByGit = strings.Fields(p.Exclude)
 	if j.request.Canary != "" {
 		j.o.Canary = []string{j.request.Canary}
 	}
@@ -195,7 +196,7 @@ type job struct {
 	// explicit means that its target is not that of git. named is the target of git that it is about.
 	explicit bool
 	named    string
-	// excludedByGit is from the time of its plan. The exclusion of its request replaces it.
+	// excludedByGit is from the time of its plan.
 	excludedByGit []string
 	// keys are those of the config that its plan changes.
 	keys []string

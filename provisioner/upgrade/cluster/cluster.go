@@ -146,7 +146,7 @@ func New(ctx context.Context, o Options) (*Upgrade, error) {
 	if err != nil {
 		return nil, err
 	}
-	u.Request.Exclude = cmp.Or(o.Request.Exclude, policy.Exclude)
+	u.Request.Exclude = rollout.MergeExclusions(o.Request.Exclude, policy.Exclude, o.Request.Continue)
 	if u.exclude, err = u.unselected(); err != nil {
 		return nil, err
 	}
