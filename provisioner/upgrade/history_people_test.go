@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -57,7 +58,9 @@ func (h *history) noteOrder(r web.UpgradeRequest, answer web.UpgradePlanAnswer) 
 func (h *history) noteDowngrade(o *order) {
 	o.downgrade = h.stopOf("a downgrade", &job{named: declared[0].in(h.git.Tree)})
 	o.downgrade.pending = true
-	h.noteStop(o.downgrade)
+	if o.plan.target.String() != declared[0].in(h.git.Tree) { // a downgrade to the version in git overrules nothing
+		h.noteStop(o.downgrade)
+	}
 }
 
 func (h *history) succeeds(err error) bool {
@@ -197,11 +200,11 @@ func (h *history) renameNode() {
 	}
 	h.with(func() {
 		delete(h.boxes, b.Name)
-		delete(h.records, b.Name)
 		delete(h.will.since, objection{isExcluded, b.Name})
 		if h.rack != nil {
 			h.rack.nodes[slices.IndexFunc(h.rack.nodes, func(n inventory.Node) bool { return n.Name == b.Name })].Name += "x"
 		}
+		h.will.failedConfig[b.Name+"x"] = h.will.failedConfig[b.Name]
 		b.Name += "x"
 		h.boxes[b.Name], b.k.Name = b, "k-"+b.Name
 	})
@@ -223,6 +226,8 @@ func (h *history) backUpOrRestore() {
 		var content bytes.Buffer
 		if h.succeeds(h.daemon.Backup(h.t.Context(), &content)) {
 			h.backup, h.will.savedReboots = content.Bytes(), slices.Clone(h.will.reboots)
+			h.savedRun = h.run
+			h.savedRecords = maps.Clone(h.records)
 		}
 	default:
 		h.note("it is a restore")
@@ -236,6 +241,8 @@ func (h *history) backUpOrRestore() {
 func (h *history) restore() {
 	h.closeState()
 	h.openState(h.backup)
+	h.run = h.savedRun
+	h.records = maps.Clone(h.savedRecords)
 	h.beforeStart, h.will.stops, h.will.reboots = func() {}, nil, slices.Clone(h.will.savedReboots)
 	h.noteStop(&stop{cause: "a restore", at: time.Now()})
 	h.voidOrders("a restore")

@@ -35,6 +35,9 @@ type history struct {
 	diary   []store.Event
 	will    will
 	backup  []byte
+	// The product keeps these in its state, so they are a part of the backup.
+	savedRun     upgrade.Run
+	savedRecords map[string]upgrade.Record
 	// describe writes what git knows of a machine.
 	describe func(*inventory.Node, *box)
 }
@@ -93,7 +96,8 @@ func historySeeds() []uint64 {
 	}
 	count, err := strconv.ParseUint(os.Getenv("MODEL_SEEDS"), 10, 32)
 	if err != nil {
-		count = 6
+		const renameOfACordonedNode, resumeWithTwoExclusions = 1486, 1760
+		return []uint64{0, 1, 2, 3, 4, 5, renameOfACordonedNode, resumeWithTwoExclusions}
 	}
 	seeds := make([]uint64, 0, count)
 	for seed := range count {

@@ -86,8 +86,9 @@ func (r *Runner) mayRepair(m Machine) bool {
 
 // lastRecord returns the record of a node in this run, or else in the one that recall has read.
 func (r *Runner) lastRecord(m Machine) Record {
-	if i := slices.IndexFunc(r.former, func(f Record) bool { return f.Node == m.Name && sameUUID(f.UUID, m.Running.Facts.UUID) }); i >= 0 && m.Last.Node == "" {
-		return r.former[i]
+	former, found := findRecord(r.former, m)
+	if found && m.Last.Node == "" && sameUUID(former.UUID, m.Running.Facts.UUID) {
+		return former
 	}
 	return m.Last
 }

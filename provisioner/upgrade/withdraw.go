@@ -119,10 +119,10 @@ func (r *Runner) Uncordon(ctx context.Context, all bool) (Result, error) {
 			return err
 		}
 		for _, m := range s.Machines {
-			if i := slices.IndexFunc(records, func(n Record) bool { return n.Node == m.Name }); i >= 0 {
-				m.Last = records[i]
+			if record, found := findRecord(records, m); found {
+				m.Last = record
 			}
-			if !all && (!m.Last.isOpen() || slices.Contains(r.run.Excluded, m.Name)) {
+			if !all && (!m.Last.isOpen() || slices.Contains(r.run.Excluded, m.Last.Node)) {
 				continue
 			}
 			if err := r.returnToService(ctx, s, m, result); err != nil {
@@ -131,6 +131,19 @@ func (r *Runner) Uncordon(ctx context.Context, all bool) (Result, error) {
 		}
 		return nil
 	})
+}
+
+// findRecord returns the record of a machine in an ended run. A renamed node is found by its address and UUID (I11). The UUID
+// alone would not do, because some vendors give every board the same one.
+func findRecord(records []Record, m Machine) (Record, bool) {
+	i := slices.IndexFunc(records, func(n Record) bool { return n.Node == m.Name })
+	if i < 0 {
+		i = slices.IndexFunc(records, func(n Record) bool { return n.Host == m.Host && sameUUID(n.UUID, m.Running.Facts.UUID) })
+	}
+	if i < 0 {
+		return Record{}, false
+	}
+	return records[i], true
 }
 
 // isOpen reports whether a node has a record, and its turn has failed or has not ended.
