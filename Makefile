@@ -24,7 +24,8 @@ RUNID     := $$$$-$$(date +%s)
 NEWRUN    := TEST_RUN=$(RUNID) TEST_INPUTS=$(or $(TEST_INPUTS),$(RUNID))
 # The compiler needs a fifth less time with this GOGC.
 SHORTTEST  = $(STATIC) GOGC=400 $(NEWRUN) go test -short $(CACHED) $(SHARED) $(TESTFLAGS)
-E2ETEST   := $(if $(filter 1,$(FULL)),$(GOTEST),$(CACHED))
+# With the race detector, all of e2e/cli takes more than an hour on two cores.
+E2ETEST   := $(if $(filter 1,$(FULL)),$(GOTEST) -timeout 180m,$(CACHED))
 # Most tests wait for timers rather than for a processor, so several of them share one.
 SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -parallel 6)
 # With the race detector they compute much more, and too many at once would starve each other.
