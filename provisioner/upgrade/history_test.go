@@ -96,8 +96,12 @@ func historySeeds() []uint64 {
 	}
 	count, err := strconv.ParseUint(os.Getenv("MODEL_SEEDS"), 10, 32)
 	if err != nil {
-		const renameOfACordonedNode, resumeWithTwoExclusions = 1486, 1760
-		return []uint64{0, 1, 2, 3, 4, 5, renameOfACordonedNode, resumeWithTwoExclusions}
+		return []uint64{
+			0, 1, 2, 3, 4, 5,
+			1330, // a broken node is a version ahead of the others
+			1486, // a cordoned node is renamed
+			1760, // git and a person exclude different nodes
+		}
 	}
 	seeds := make([]uint64, 0, count)
 	for seed := range count {

@@ -292,7 +292,7 @@ func (p planner) schedule(plan *Plan) {
 	for i, stop := range slices.SortedFunc(maps.Keys(byStop), Version.Compare) {
 		batches := order(byStop[stop], p.leadingRole(byStop[stop], plan.leadingNodes(p.Canary)), p.batchSize(*plan))
 		if i == 0 {
-			plan.SetBatches(batches)
+			plan.SetBatches(putRepairsFirst(batches, plan.repaired()))
 		}
 		for _, batch := range batches {
 			plan.EstimatedMinutes += plan.minutesOf(batch)

@@ -47,6 +47,20 @@ func (p Plan) repaired() []string {
 	return slices.Concat(down, up, leader)
 }
 
+// putRepairsFirst also covers a node that is a version ahead, and so in none of the batches. The gates are open while a
+// repair is planned, so no healthy node may go before it.
+func putRepairsFirst(batches [][]string, repaired []string) (ordered [][]string) {
+	for _, name := range repaired {
+		ordered = append(ordered, []string{name})
+	}
+	for _, batch := range batches {
+		if others := namesExcept(batch, repaired); len(others) > 0 {
+			ordered = append(ordered, others)
+		}
+	}
+	return ordered
+}
+
 // ails reports whether a node that answers is not at work.
 func (s Survey) ails(m Machine) bool {
 	return m.Running.Reached && (verdict.Unready(m.Running) != "" || m.Kubernetes != nil && !m.Kubernetes.Ready || s.Etcd.Status[m.Name].Err != nil)
