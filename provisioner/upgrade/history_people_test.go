@@ -204,7 +204,7 @@ func (h *history) renameNode() {
 		if h.rack != nil {
 			h.rack.nodes[slices.IndexFunc(h.rack.nodes, func(n inventory.Node) bool { return n.Name == b.Name })].Name += "x"
 		}
-		h.will.failedConfig[b.Name+"x"] = h.will.failedConfig[b.Name]
+		h.will.failedChange[b.Name+"x"] = h.will.failedChange[b.Name]
 		b.Name += "x"
 		h.boxes[b.Name], b.k.Name = b, "k-"+b.Name
 	})

@@ -30,8 +30,8 @@ type will struct {
 	since map[objection]time.Time
 	// died has the boot in which a node died by itself.
 	died map[*box]int
-	// failedConfig has the nodes that have failed in a config rollout, and have not completed a turn since.
-	failedConfig map[string]bool
+	// failedChange has the nodes that have failed with a config or a Talos version, and have not completed a turn since.
+	failedChange map[string]bool
 	// reboots are those of automatic work, and savedReboots those before the backup.
 	reboots, savedReboots []reboot
 }
@@ -39,7 +39,7 @@ type will struct {
 func newWill() will {
 	return will{
 		orders: map[string]*order{}, shown: map[string]*shownPlan{}, turns: map[string]turn{},
-		since: map[objection]time.Time{}, died: map[*box]int{}, failedConfig: map[string]bool{},
+		since: map[objection]time.Time{}, died: map[*box]int{}, failedChange: map[string]bool{},
 	}
 }
 
@@ -196,7 +196,7 @@ func (h *history) noteTurn(r upgrade.Record) {
 		h.will.mayBeSuspended = true
 	}
 	if r.State == upgrade.Failed || r.State == upgrade.Upgraded {
-		h.will.failedConfig[r.Node] = r.State == upgrade.Failed && r.Config != ""
+		h.will.failedChange[r.Node] = r.State == upgrade.Failed && (r.Config != "" || h.run.Software == upgrade.SoftwareTalos)
 	}
 	switch t := h.will.turns[r.Node]; {
 	case startsTurn(h.lastEvent()):
@@ -256,6 +256,8 @@ func (h *history) judgeStops(call string, b *box, blame func(string, ...any)) {
 // stored does not count, because a process that continues cannot tell whether it was taken. A check cannot be asked
 // between the hooks of a node, so it counts if it failed before the turn or the job began.
 func (h *history) objections(b *box, t turn) []objection {
+	// I24: ill health does not block a repair. The world still judges the quorum.
+	repairs := h.records[b.Name].Repair && h.will.failedChange[b.Name]
 	return slices.DeleteFunc(slices.Collect(maps.Keys(h.will.since)), func(o objection) bool {
 		since := h.will.since[o]
 		if !t.committed.IsZero() && !since.Before(t.committed) {
@@ -265,12 +267,11 @@ func (h *history) objections(b *box, t turn) []objection {
 		case isExcluded:
 			return o.node != b.Name
 		case checkFails:
-			repairs := h.records[b.Name].Repair && h.will.failedConfig[b.Name] // the check may fail because of that config
 			return repairs || !since.Before(t.began) && !since.Before(h.will.began)
 		case isRevoked:
 			return b.role != upgrade.ControlPlane || len(h.controlPlanes()) > 1 || h.records[b.Name].Disruption != upgrade.DisruptionReboot
 		case isDead:
-			return !h.countsAsDead(h.boxes[o.node], b)
+			return repairs || !h.countsAsDead(h.boxes[o.node], b)
 		}
 		return false
 	})
