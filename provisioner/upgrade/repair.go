@@ -229,10 +229,20 @@ func quorumFindings(s Survey, name string, seen talos.Running, reboots bool, max
 			others++
 		}
 	}
-	if len(usual) == 0 || down || voters == 1 || others > voters/2 {
+	needed := voters/2 + 1
+	if reboots && s.isWorkingMember(name, seen) { // nothing is urgent enough to give up the margin of a larger etcd
+		needed = max(needed, voters-1)
+	}
+	if len(usual) == 0 || down || voters == 1 || others >= needed {
 		return nil
 	}
 	return []Finding{Find(CodeQuorum, name, "etcd may need its member for the quorum: %s known to be healthy", english.Plural(others, "other member is", "other members are"))}
+}
+
+// isWorkingMember reports whether a control plane shows no sign of the failure for which it is repaired.
+func (s Survey) isWorkingMember(name string, seen talos.Running) bool {
+	etcdWorks := s.Etcd.Status[name].Err == nil && !s.Etcd.NoSpace()
+	return etcdWorks && verdict.Unready(seen) == "" && len(verdict.Convergence(name, seen)) == 0
 }
 
 // asRepair completes the first record of a turn. A repair takes over the cordon of the turn that has failed.
