@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -136,6 +140,26 @@ func TestTimesOfARequestAreReadOrRefused(t *testing.T) {
 		u.Request = wrong
 		if _, err := u.timeouts(); err == nil {
 			t.Errorf("%+v is taken", wrong)
+		}
+	}
+}
+
+func TestI18ExcludeReplacesTheInventorysListOnlyInANewRollout(t *testing.T) {
+	t.Parallel()
+	policy := &maintenance.Policy{Exclude: "w-[1-2]"}
+	tree := &inventory.Tree{}
+	for i, name := range []string{"w-1", "w-2", "w-3", "w-4"} {
+		tree.Nodes = append(tree.Nodes, inventory.Node{Cluster: "prod", Name: name, File: name + ".yaml", IP: fmt.Sprint("192.0.2.", i+1), Upgrade: policy})
+	}
+	access := func(inventory.Node) (*talos.Access, error) { return new(talos.Access), nil }
+	for continues, want := range map[bool][]string{false: {"w-3"}, true: {"w-1", "w-2", "w-3"}} {
+		request := web.UpgradeRequest{Cluster: "prod", Exclude: "w-3", Continue: continues}
+		u, err := New(t.Context(), Options{Tree: tree, Request: request, Access: access})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.Equal(u.exclude, want) {
+			t.Errorf("continues %t: excluded %q, want %q", continues, u.exclude, want)
 		}
 	}
 }
