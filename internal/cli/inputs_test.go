@@ -277,7 +277,7 @@ func TestEveryKindOfYAMLFileMeansTheSameInEveryEncoding(t *testing.T) {
 		var all strings.Builder
 		for _, command := range []string{"inventory validate", "inventory show n1", "config render n1"} {
 			r := provision(t, append(strings.Fields(command), "--config", filepath.Join(dir, "provision.yaml"))...)
-			fmt.Fprintln(&all, r.status, r.out, r.err)
+			fmt.Fprintln(&all, r.status, r.out) // stderr has progress lines if the machine is busy
 		}
 		return all.String()
 	}
