@@ -83,6 +83,9 @@ func TestAChangeIsJudgedByValidationAndByWhatTheNodeRuns(t *testing.T) {
 	t.Parallel()
 	kubelet := doc("KubeNodeConfig", "nodeIP: {validSubnets: [10.30.0.0/24]}")
 	taint, role := doc("KubeNodeConfig", "taints: {gpu: 'true:NoSchedule'}"), doc("KubeNodeConfig", "labels: {node-role.kubernetes.io/worker: ''}")
+	proxy := func(except string) string {
+		return doc("EnvironmentConfig", "variables: {https_proxy: 'http://proxy.example', no_proxy: '"+except+"'}")
+	}
 	const sysctl = "---\nmachine: {sysctls: {vm.a: '1'}}\n"
 	for name, tc := range map[string]struct {
 		runs, gets    string
@@ -95,6 +98,11 @@ func TestAChangeIsJudgedByValidationAndByWhatTheNodeRuns(t *testing.T) {
 		"an installer":                 {gets: doc("UnattendedInstallConfig", "installer: {image: example.net/installer:latest}")},
 		"a kubelet without an address": {gets: kubelet, errors: []inventory.Rule{inventory.RuleConfigAddress}},
 		"which works there":            {runs: kubelet, gets: kubelet + sysctl},
+		"only negations":               {gets: doc("KubeNodeConfig", "nodeIP: {validSubnets: ['!192.168.0.0/16']}"), errors: []inventory.Rule{inventory.RuleConfigAddress}},
+		"a proxy for all":              {gets: proxy("localhost"), errors: []inventory.Rule{inventory.RuleConfigAddress, inventory.RuleConfigAddress}},
+		"a proxy that relays":          {runs: proxy("localhost"), gets: proxy("localhost") + sysctl},
+		"a proxy for names":            {gets: proxy("0.0.0.0/0")},
+		"a label in a flag":            {gets: doc("KubeletConfig", "extraArgs: {node-labels: 'a=b,node-role.kubernetes.io/worker='}"), errors: []inventory.Rule{inventory.RuleConfigRestricted}},
 		"a restricted label":           {gets: role, warns: []inventory.Rule{inventory.RuleConfigRestricted}},
 		"a new taint":                  {gets: taint, warns: []inventory.Rule{inventory.RuleConfigRestricted}},
 		"a taint goes":                 {runs: taint, warns: []inventory.Rule{inventory.RuleConfigRestricted}},

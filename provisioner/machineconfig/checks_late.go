@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	sideronet "github.com/siderolabs/net"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"gopkg.in/yaml.v3"
 
@@ -26,6 +27,7 @@ type late struct {
 	extraArgs     []extraArgs
 	ipv6          ipv6Use
 	sections      sections
+	proxy         proxyUse
 	hasManifests  bool // inline ones
 }
 
@@ -41,6 +43,7 @@ func (l *late) read(kind string, d *yaml.Node) {
 	l.firewall.read(kind, d)
 	l.node.read(kind, d)
 	l.ipv6.read(kind, d)
+	l.proxy.read(kind, d)
 	l.sections.read(kind, d)
 	l.extraArgs = append(l.extraArgs, extraArgsIn(kind, d)...)
 	l.hasManifests = l.hasManifests || len(inlineManifestsIn(kind, d)) > 0
@@ -105,6 +108,7 @@ func (k *checker) podSecurity() {
 	if list := k.of().facts.late.exemptTwice; list != "" && k.ControlPlane() {
 		k.fail(inventory.RuleConfigExempt, "remove it from the patch: a patch appends to this list, which already contains kube-system",
 			"has a duplicate name in exemptions.%s of PodSecurity: the API server would not start", list)
+		k.moveLastFinding(func(e entry) bool { return e.isKey && e.last() == list && slices.Contains(e.path, "exemptions") })
 	}
 }
 
@@ -125,24 +129,19 @@ var addressFilters = []addressFilter{
 // excludes reports whether the filter leaves none of the addresses. It says no if a subnet is of a
 // family without a known address, which the node may get from a router.
 func (f addressFilter) excludes(addresses []netip.Addr) bool {
-	chosen, chooses := map[netip.Addr]bool{}, false
 	for _, subnet := range f.subnets {
-		text, negated := strings.CutPrefix(subnet, "!")
-		prefix, err := netip.ParsePrefix(text)
-		if single, errSingle := netip.ParseAddr(text); errSingle == nil {
-			prefix, err = single.Prefix(single.BitLen())
-		}
-		if err != nil || !negated && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return a.Is4() == prefix.Addr().Is4() }) {
+		prefix, err := sideronet.ParseSubnetOrAddress(subnet) // a negation is no subnet
+		if err == nil && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return a.Is4() == prefix.Addr().Is4() }) {
 			return false
 		}
-		chooses = chooses || !negated
-		for _, address := range addresses {
-			if prefix.Contains(address) {
-				chosen[address] = !negated
-			}
-		}
 	}
-	return chooses && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return chosen[a] })
+	chosen, err := sideronet.FilterIPs(addresses, f.subnets)
+	return err == nil && len(chosen) == 0
+}
+
+// onlyNegates reports whether the filter selects nothing, whatever addresses a node has.
+func (f addressFilter) onlyNegates() bool {
+	return !slices.ContainsFunc(f.subnets, func(subnet string) bool { return !strings.HasPrefix(subnet, "!") })
 }
 
 func (k *checker) addressFilters() {
@@ -151,7 +150,7 @@ func (k *checker) addressFilters() {
 		addresses, leases = append(addresses, ip), leases-1 // one lease is the inventory's ip
 	}
 	for _, f := range k.of().facts.late.filters {
-		if leases <= 0 && (k.ControlPlane() || !f.controlPlane) && f.excludes(addresses) {
+		if (leases <= 0 || f.onlyNegates()) && (k.ControlPlane() || !f.controlPlane) && f.excludes(addresses) {
 			k.foretell(inventory.RuleConfigAddress, "add the node's network to the list", "has none of the node's known addresses in %s: %s would wait for one and not start", f.place, f.service)
 		}
 	}

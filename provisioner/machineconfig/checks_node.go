@@ -7,6 +7,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // nodeObject is what a config puts on the Node in Kubernetes. A worker does that with the kubelet's credentials, which
@@ -59,6 +60,20 @@ func (k *checker) nodeRestriction() {
 	if o.taints != "" && !o.registersTaints && k.versionKnown && !k.atLeast(14) { // since then, the kubelet registers with them
 		k.warn(inventory.RuleConfigRestricted, "put them into machine.kubelet.extraConfig.registerWithTaints, and use `kubectl taint node` for a node that has joined",
 			"has taints, which NodeRestriction does not let a worker set: none of its labels and annotations would reach the Node")
+	}
+}
+
+// checkLabelFlag follows ValidateKubeletFlags in Kubernetes' cmd/kubelet/app/options, which holds for every role.
+func (k *checker) checkLabelFlag() {
+	for _, args := range k.of().facts.late.extraArgs {
+		for pair := range strings.SplitSeq(args.flags["node-labels"], ",") {
+			label, _, _ := strings.Cut(strings.TrimSpace(pair), "=")
+			if args.component == talos.Kubelet && restrictedLabel(label) {
+				k.foretell(inventory.RuleConfigRestricted, "remove it from the patch, and set it with `kubectl label node`",
+					"has the label %s in the kubelet's flag node-labels: the kubelet would refuse to start", label)
+				k.moveLastFinding(func(e entry) bool { return e.isKey && e.last() == "node-labels" })
+			}
+		}
 	}
 }
 

@@ -13,14 +13,17 @@ var ofInstallations = []inventory.Rule{inventory.RuleConfigType, inventory.RuleC
 
 // CheckChange returns what validation finds in the config of a node that runs another one. An error means that the
 // node must not get the config. Warnings that the running config has too are left out: the node lives with them. A new
-// one that foretells a dead node is an error. peers is only called if the config has a firewall.
+// one that foretells a dead node is an error. peers is only called if the config has a firewall or a proxy.
 func (s Source) CheckChange(n inventory.Node, running Config, peers func() []Peer) (inventory.Findings, error) {
 	s.installs = true
 	c, parts, err := s.readKeeping(n)
 	if err != nil || len(parts) == 0 {
 		return nil, err
 	}
-	k, before := c.checked(n), running.checked(n).findings
+	k, old := c.checked(n), running.checked(n)
+	k.checkProxiedControlPlanes(peers)
+	old.checkProxiedControlPlanes(peers)
+	before := old.findings
 	k.changedTaints(running)
 	findings := slices.Concat(k.findings, slices.DeleteFunc(c.verdict(n, parts, k.findings), isWarning)) // Talos warns of each deprecated key
 	findings = append(findings, c.checkChangedManifests(n, parts, running)...)
@@ -28,10 +31,12 @@ func (s Source) CheckChange(n inventory.Node, running Config, peers func() []Pee
 		findings, before = append(findings, e.shutsOut(n, peers())...), append(before, running.exposure().shutsOut(n, peers())...)
 	}
 	findings = slices.DeleteFunc(findings, func(f inventory.Finding) bool {
-		return slices.Contains(ofInstallations, f.Rule) || isWarning(f) && slices.Contains(before, f)
+		// The running config has no patches, so the places of its findings differ.
+		known := slices.ContainsFunc(before, func(b inventory.Finding) bool { return b.Message == f.Message })
+		return slices.Contains(ofInstallations, f.Rule) || isWarning(f) && known
 	})
 	for i, f := range findings {
-		if slices.Contains(k.fatal, f) {
+		if slices.ContainsFunc(k.fatal, func(fatal inventory.Finding) bool { return fatal.Message == f.Message }) {
 			findings[i].Severity = inventory.Error
 		}
 	}
