@@ -35,6 +35,8 @@ func TestAClusterOfContainersIsAdoptedAndGetsAConfigChange(t *testing.T) {
 
 		l.WriteFile("configs/try/worker/50-sysctl.yaml", sysctlPatch)
 		enter(l, "sudo provision config apply --cluster try && provision config diff --cluster try")
+		enter(l, "! provision events | grep 'not verified'")
+		awaitNoProbePod(l, c)
 		if hasSysctl(c, controlPlane) || !hasSysctl(c, worker) {
 			t.Error("only the worker must have the sysctl")
 		}

@@ -154,7 +154,11 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 	if printPending(a.out, diffs) {
 		verdict += "; some config keys have not taken effect yet"
 	}
-	return tell(a.out, "%s is %s (nodes with problems: %d of %d)\n", report.Cluster, verdict, len(ailing(report.Nodes)), len(report.Nodes))
+	subject := report.Cluster + " is"
+	if a.flags.nodes != "" || a.flags.selector != "" || a.flags.exclude != "" {
+		subject = "the selected nodes of " + report.Cluster + " are"
+	}
+	return tell(a.out, "%s %s (nodes with problems: %d of %d)\n", subject, verdict, len(ailing(report.Nodes)), len(report.Nodes))
 }
 
 // printFindings prints what the list of nodes lacks: the findings about the whole cluster, the warnings, each remedy once,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -230,10 +231,14 @@ func (j *rolloutJob) start(ctx context.Context) (work, error) {
 
 func (j *rolloutJob) report() error {
 	kind := rollout.Of(j.planned.Software)
+	message := j.ended.Error
 	if !j.s.asJSON {
 		j.s.tellResult(j.ended, kind.Done)
+		for _, n := range j.ended.Nodes {
+			message = strings.TrimSuffix(message, ": "+n.Error) // the result has just shown it
+		}
 	}
-	return outcomeStatus(j.ended.Outcome, j.ended.Error, "continue the "+kind.Noun+" with `"+j.s.flags.resumeLine()+"`")
+	return outcomeStatus(j.ended.Outcome, message, "continue the "+kind.Noun+" with `"+j.s.flags.resumeLine()+"`")
 }
 
 func (d client) upgradePlan(ctx context.Context, r web.UpgradeRequest) (plan upgrade.Plan, answer web.UpgradePlanAnswer, err error) {

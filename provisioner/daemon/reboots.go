@@ -59,6 +59,10 @@ func (d *Daemon) checkReboots(plan upgrade.Plan, ids map[string]string) error {
 	for _, n := range cluster.Summary(plan).Nodes {
 		planned[n.Node] = n.Reboots
 	}
+	spare := 0
+	if plan.Repairs() { // the reboot that broke a node may have been its last one (I24)
+		spare = 1
+	}
 	for _, n := range plan.Nodes {
 		more := planned[n.Node]
 		if n.Action == upgrade.ActionResume { // the plan does not say what follows its turn
@@ -71,7 +75,7 @@ func (d *Daemon) checkReboots(plan upgrade.Plan, ids map[string]string) error {
 		if err != nil {
 			return err
 		}
-		if over := min(len(recent)+more-budget, len(recent)); over > 0 {
+		if over := min(len(recent)+more-budget-spare, len(recent)); over > 0 {
 			return fmt.Errorf("%s: the daemon has rebooted it %d times in 24 hours, and %d more would exceed %w (%d) until %s: "+
 				"look for an input that keeps changing, such as an exec: patch, or run the rollout's command yourself",
 				n.Node, len(recent), more, errRebootBudget, budget, recent[over-1].Add(rebootPeriod).UTC().Format("2006-01-02 15:04 MST"))

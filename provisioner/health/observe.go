@@ -81,7 +81,7 @@ func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 			seen.Talos = talos.Running{Host: n.address()}
 		}
 		if object, listed := objects[seen.Talos.Kubernetes.Name]; listed {
-			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Cordoned: object.Ours}
+			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours}
 		}
 		if n.serves() {
 			planes = append(planes, verdict.EtcdNode{Name: n.Name, Host: n.address(), API: r.admin})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -147,4 +148,9 @@ func (kubernetes) MirrorPods(context.Context, string) (map[string]string, error)
 
 func (kubernetes) CheckDrains(context.Context) (all, unevictable map[string][]string, err error) {
 	return map[string][]string{}, nil, nil
+}
+
+func (kubernetes) RunProbePod(context.Context, rolloutapi.ProbePod) error { return nil }
+func (kubernetes) NodeStatus(context.Context, string) (rolloutapi.NodeStatus, error) {
+	return rolloutapi.NodeStatus{}, nil
 }

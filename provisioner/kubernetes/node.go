@@ -32,6 +32,8 @@ type Node struct {
 	Reason string
 	// Taints have the form "value:effect", by their keys.
 	Taints map[string]string
+	// Pressure has the pressure conditions that are true, such as DiskPressure.
+	Pressure []string
 }
 
 // Nodes returns all Node objects, sorted by name.
@@ -61,7 +63,7 @@ func nodeOf(n *corev1.Node) Node {
 	info := n.Status.NodeInfo
 	node := Node{
 		Name: n.Name, MachineID: info.MachineID, SystemUUID: info.SystemUUID, BootID: info.BootID, ProviderID: n.Spec.ProviderID,
-		Kubelet: info.KubeletVersion, Labels: n.Labels, Unschedulable: n.Spec.Unschedulable,
+		Kubelet: info.KubeletVersion, Labels: n.Labels, Unschedulable: n.Spec.Unschedulable, Pressure: listPressure(n),
 		Ready: slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
 			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 		}),

@@ -25,6 +25,7 @@ type kind[T any] schema.GroupVersionResource
 var (
 	nodes             = kind[corev1.Node](corev1.SchemeGroupVersion.WithResource("nodes"))
 	pods              = kind[corev1.Pod](corev1.SchemeGroupVersion.WithResource("pods"))
+	events            = kind[corev1.Event](corev1.SchemeGroupVersion.WithResource("events"))
 	namespaces        = kind[corev1.Namespace](corev1.SchemeGroupVersion.WithResource("namespaces"))
 	secrets           = kind[corev1.Secret](corev1.SchemeGroupVersion.WithResource("secrets"))
 	serviceAccounts   = kind[corev1.ServiceAccount](corev1.SchemeGroupVersion.WithResource("serviceaccounts"))
@@ -86,12 +87,12 @@ func eachPage(ctx context.Context, client dynamic.ResourceInterface, options met
 	}
 }
 
-func (k kind[T]) create(ctx context.Context, c *Cluster, namespace string, object *T) (*T, error) {
+func (k kind[T]) create(ctx context.Context, c *Cluster, namespace string, object *T, dryRun ...string) (*T, error) {
 	body, err := k.untyped(object)
 	if err != nil {
 		return nil, err
 	}
-	return k.typed(k.in(c, namespace).Create(ctx, body, metav1.CreateOptions{FieldManager: manager}))
+	return k.typed(k.in(c, namespace).Create(ctx, body, metav1.CreateOptions{FieldManager: manager, DryRun: dryRun}))
 }
 
 func (k kind[T]) update(ctx context.Context, c *Cluster, namespace string, object *T) (*T, error) {

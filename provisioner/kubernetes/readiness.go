@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Readiness is Nodes for a caller that polls: it sends one request, and fills in only Name, Addresses, Kubelet and
+// Readiness is Nodes for a caller that polls: it sends one request, and fills in only Name, Addresses, Kubelet, Pressure and
 // Ready. It skips the images and managed fields, which are most of a Node.
 func (c *Cluster) Readiness(ctx context.Context) ([]Node, error) {
 	var list struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
@@ -102,8 +103,8 @@ func (r *Running) readControllers(ctx context.Context, c *session) error {
 }
 
 // apiOutage matches the errors of a controller that cannot reach the Kubernetes API or the kubelet, or whose Node is not
-// registered yet. Other checks report those causes.
-var apiOutage = regexp.MustCompile(`(Get|Post|Put|Patch) "https://|nodes "[^"]+" not found|(?m:^\s*timeout$)|the server is currently unable|apiserver not ready`)
+// registered yet. The kubelet cannot authorize a request without that API either. Other checks report those causes.
+var apiOutage = regexp.MustCompile(`(Get|Post|Put|Patch) "https://|nodes "[^"]+" not found|(?m:^\s*timeout$)|the server is currently unable|apiserver not ready|Authorization error \(user=`)
 
 // describeFailure leaves out what Kubernetes or a parser has said about a manifest, because it may repeat the object (I9).
 func describeFailure(ctx context.Context, c *session, host string, run controllerRun, redact *redactor) string {
@@ -174,8 +175,11 @@ func (r *Running) readDiagnostics(ctx context.Context, c *session) error {
 
 // readLog returns the last lines of a service's log, or all for -1. It may quote the config (I9).
 func readLog(ctx context.Context, c *session, service string, lines int32) (string, error) {
+	return receiveLog(c.Logs(ctx, constants.SystemContainerdNamespace, common.ContainerDriver_CONTAINERD, service, false, lines))
+}
+
+func receiveLog(log machine.MachineService_LogsClient, err error) (string, error) {
 	var text strings.Builder
-	log, err := c.Logs(ctx, constants.SystemContainerdNamespace, common.ContainerDriver_CONTAINERD, service, false, lines)
 	for err == nil && text.Len() < longestLog {
 		var data *common.Data
 		data, err = log.Recv()

@@ -30,7 +30,7 @@ func TestI9CrashesAreReadInTalosWordsWithoutSecrets(t *testing.T) {
 	}
 	r := inspectUntil(t, admin, host, func(r talos.Running) bool { return len(r.Crashes) == 2 })
 	for i, want := range []talos.Crash{
-		{Service: "etcd", Message: `exit code 1 (last log "flag provided but not defined: -colour")`},
+		{Service: "etcd", Message: `exit code 1 (last logged error: flag provided but not defined: -colour)`},
 		{Service: "kubelet", Message: `exit code 1 (last log "cannot use [hidden]")`},
 	} {
 		if got := r.Crashes[i]; got.Service != want.Service || !strings.HasSuffix(got.Message, want.Message) {

@@ -5,14 +5,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/cosi-project/runtime/pkg/safe"
-	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
@@ -36,6 +34,8 @@ type Effects struct {
 	Unassigned []string
 	// Unmounted has the phase of each volume that is not ready.
 	Unmounted map[string]string
+	// StaleKubelet says why the kubelet that runs is not that of the config.
+	StaleKubelet string
 }
 
 // PodEffect is a static pod. Its status does not say of which definition it is: the kubelet polls the
@@ -61,6 +61,7 @@ func (a Admin) Effects(ctx context.Context, host string) (Effects, error) {
 	err := a.call(ctx, host, func(ctx context.Context, c *session) error {
 		for _, read := range []func(context.Context, *session) error{
 			found.readPods, found.readNode, found.readEtcd, found.readCrashes, found.readKernelParams, found.readAddresses, found.readVolumes,
+			found.readKubeletStart, found.readNodeIP,
 		} {
 			if err := read(ctx, c); err != nil {
 				return callError(ctx, "reading the effects of the machine config", host, err)
@@ -73,39 +74,34 @@ func (a Admin) Effects(ctx context.Context, host string) (Effects, error) {
 
 func (e *Effects) readPods(ctx context.Context, c *session) error {
 	var r Running
-	if err := errors.Join(r.readRole(ctx, c), r.readKubernetes(ctx, c)); err != nil {
+	if err := r.readRole(ctx, c); err != nil {
 		return err
 	}
-	defined, err := safe.StateListAll[*k8s.StaticPod](ctx, c.COSI)
-	if err != nil {
-		return unlessAbsent("the static pods", err)
+	defined, err := listStaticPods(ctx, c)
+	if err != nil || len(defined) == 0 {
+		return err
 	}
 	statuses, err := safe.StateListAll[*k8s.StaticPodStatus](ctx, c.COSI)
 	if err != nil {
 		return unlessAbsent("the static pod statuses", err)
 	}
-	var containers []*machine.ContainerInfo
-	if r.Role != "controlplane" && defined.Len() > 0 {
-		if containers, err = listContainers(ctx, c); err != nil {
-			return unlessAbsent("the containers", err)
-		}
+	containers, err := listContainers(ctx, c)
+	if err != nil && r.Role != "controlplane" { // that still has the statuses
+		return unlessAbsent("the containers", err)
 	}
-	for p := range defined.All() {
-		var object podDefinition
-		text, err := json.Marshal(p.TypedSpec().Pod)
-		if err != nil || json.Unmarshal(text, &object) != nil {
-			continue // the kubelet ignores it too
-		}
-		name, pod := cmp.Or(object.Metadata.Namespace, "default")+"/"+object.Metadata.Name, PodEffect{}
-		if s, found := statuses.Find(func(s *k8s.StaticPodStatus) bool {
-			return strings.EqualFold(s.Metadata().ID(), name+"-"+r.Kubernetes.Name)
-		}); found {
+	for _, p := range defined {
+		var pod PodEffect
+		if s, found := statuses.Find(func(s *k8s.StaticPodStatus) bool { return strings.EqualFold(s.Metadata().ID(), p.id) }); found {
 			pod = podOf(s)
 		} else if r.Role != "controlplane" {
-			pod = podOfContainers(name+"-"+r.Kubernetes.Name, object, containers)
+			pod = podOfContainers(p.id, p.podDefinition, containers)
 		}
-		pod.Definition = sha256.Sum256(text)
-		e.Pods[name] = pod
+		if crash, found := p.readCrash(ctx, c, containers); found {
+			crash.Exit = cmp.Or(pod.Exit, crash.Exit) // only the status has an exit code
+			pod = crash
+		}
+		pod.Definition = p.digest
+		e.Pods[p.name] = pod
 	}
 	return nil
 }

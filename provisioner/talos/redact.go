@@ -68,7 +68,7 @@ func newRedactor(config []byte) *redactor {
 // plain reports whether a value is an ordinary word that sentences contain.
 func plain(value string) bool {
 	switch strings.ToLower(value) {
-	case "true", "false", "null", "none":
+	case "true", "false", "null", "none", "create":
 		return true
 	}
 	return false

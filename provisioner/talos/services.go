@@ -24,7 +24,7 @@ type Service struct {
 // Crash is a service that has failed or was restarted, and has not been healthy since.
 type Crash struct {
 	Service string
-	// Message is in Talos' words. It usually has the exit code and the last line of the service's log.
+	// Message is in Talos' words. It usually has the exit code and the service's last error.
 	Message string
 }
 
@@ -41,6 +41,12 @@ func listServices(ctx context.Context, c *session) (services []Service, crashes 
 			redact, configured := active()
 			if crashedBefore(s, configured) { // perhaps with a config that has been rolled back
 				redact = unknownConfig(append(coreServices(), s.GetId())...)
+			} else {
+				message = explainCrash(message, func() string {
+					const longestUsage = 600
+					log, _ := readLog(ctx, c, s.GetId(), longestUsage) // the event will do
+					return log
+				})
 			}
 			message = redact.clean(message)
 			crashes = append(crashes, Crash{Service: s.GetId(), Message: message})

@@ -40,6 +40,8 @@ type Task struct {
 
 	// wave is how many tasks of its group begin together, and are confirmed or rolled back together. 0 means no wave.
 	wave int
+	// proven is true if a node of the same role has kept the same change.
+	proven bool
 }
 
 // Disruption is what a task means for the work of its node.

@@ -32,7 +32,7 @@ type observed struct {
 	observers []machineconfig.Observer
 	quick     bool
 	reports   func(moment, *talos.Running)
-	// fails says whether a probe does: "registry.example", "resolver", "kubelet", "mirror" or "manifests".
+	// fails says whether a probe does: "registry.example", "resolver", "kubelet", "pod", "pressure", "eviction", "lease", "mirror" or "manifests".
 	fails func(probe string, at moment) bool
 }
 
@@ -187,7 +187,7 @@ func TestI21ATrialEndsOnWhatTalosNewlyReportsAndNotOnNoise(t *testing.T) {
 	}
 }
 
-func TestI21ATrialProbesWhatItsKeysChange(t *testing.T) {
+func TestI21ATrialFailsIfTheNodeLosesWhatItCouldDoBefore(t *testing.T) {
 	t.Parallel()
 	after := func(at moment) bool { return at.changed }
 	before := func(moment) bool { return true }
@@ -199,12 +199,20 @@ func TestI21ATrialProbesWhatItsKeysChange(t *testing.T) {
 		undone, says string
 	}{
 		"a wrong mirror":           {machineconfig.ObservePull, "registry.example", after, "it can no longer pull from registry.example: refused", ""},
-		"a registry that was down": {machineconfig.ObservePull, "registry.example", before, "", "not verified: it cannot pull from registry.example with its current config either"},
+		"a registry that was down": {machineconfig.ObservePull, "registry.example", before, "", "not verified: it cannot pull from registry.example before the change"},
 		"one failed pull":          {machineconfig.ObservePull, "registry.example", briefly, "", ""},
 		"a dead resolver":          {machineconfig.ObserveResolver, "resolver", after, "it can no longer resolve names", ""},
 		"a resolver that was dead": {machineconfig.ObserveResolver, "resolver", before, "", "not verified: it cannot resolve names"},
 		"a kubelet without TLS":    {machineconfig.ObserveKubelet, "kubelet", after, "it can no longer serve its kubelet API", ""},
 		"a slow approver":          {machineconfig.ObserveKubelet, "kubelet", func(at moment) bool { return at.changed && at.since < 2*time.Minute }, "", ""},
+		"a wrong gateway":          {machineconfig.ObserveAddresses, "resolver", after, "it can no longer resolve names", ""},
+		"no pod starts":            {machineconfig.NotVerified, "pod", after, "it can no longer start a pod: no sandbox: pull [hidden]", ""},
+		"no pod started before":    {machineconfig.NotVerified, "pod", before, "", "not verified: it cannot start a pod"},
+		"a slow CNI":               {machineconfig.NotVerified, "pod", briefly, "", ""},
+		"new pressure":             {machineconfig.NotVerified, "pressure", after, "DiskPressure", ""},
+		"old pressure":             {machineconfig.NotVerified, "pressure", before, "", "not verified: it cannot keep its pods"},
+		"a new eviction":           {machineconfig.NotVerified, "eviction", after, "default/web", ""},
+		"an old eviction":          {machineconfig.NotVerified, "eviction", before, "", ""},
 		"another key":              {machineconfig.NotVerified, "registry.example", after, "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -234,7 +242,7 @@ func TestAStagedConfigIsProbedAfterTheReboot(t *testing.T) {
 			w := newWorld(t, 3, 1, "v1.13.4")
 			o := w.options("v1.13.4")
 			x := observe(w, &o, machineconfig.ObserveKubelet)
-			x.wanted, x.fails = modelConfig{late: "new"}, func(_ string, at moment) bool { return at.changed && at.since < outage }
+			x.wanted, x.fails = modelConfig{late: "new"}, func(probe string, at moment) bool { return probe == "kubelet" && at.changed && at.since < outage }
 			if _, err := x.run(o); !fails {
 				x.wantKept(err)
 			} else if r := w.records["w-1"]; len(w.records) != 1 || !strings.Contains(r.Error, "can no longer serve its kubelet API") {
@@ -269,7 +277,7 @@ func TestI21AStaticPodOfAWorkerIsJudgedByItsMirror(t *testing.T) {
 			w := newWorld(t, 1, 1, "v1.13.4")
 			o := w.options("v1.13.4")
 			x := observe(w, &o)
-			x.fails = func(_ string, at moment) bool { return !ready || at.since < time.Minute }
+			x.fails = func(probe string, at moment) bool { return probe == "mirror" && (!ready || at.since < time.Minute) }
 			x.report = func(_ *box, trying bool, _ time.Duration) (e talos.Effects) {
 				if trying {
 					e.Pods = map[string]talos.PodEffect{"default/web": {Definition: [32]byte{1}, Containers: "web", Ready: true}}

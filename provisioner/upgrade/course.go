@@ -11,7 +11,7 @@ import (
 var courses = map[Disruption]map[State]handler{
 	DisruptionReboot: {
 		Gated:      guarded(ifEvictable(cordon, Cordoned)),
-		Cordoned:   guarded(ifEvictable(drain, Drained)),
+		Cordoned:   guarded(thenProbe(ifEvictable(drain, Drained))),
 		Drained:    whileHealthy(apply(Upgrading, "ready to reboot")),
 		Upgrading:  whileHealthy(orderReboot),
 		Rebooting:  awaitReboot,
@@ -19,7 +19,7 @@ var courses = map[Disruption]map[State]handler{
 		Uncordoned: finish,
 	},
 	DisruptionNone: {
-		Gated:     awaitEtcd,
+		Gated:     thenProbe(awaitEtcd),
 		Upgrading: guarded(apply(Verifying, "waiting for the node to report the change")),
 		Verifying: verifyInPlace,
 	},
@@ -89,10 +89,18 @@ func withoutTwoMembers(found []Finding) []Finding {
 
 // verifyInPlace ends a task without a reboot.
 func verifyInPlace(ctx context.Context, n *node) (transition, error) {
-	if err := n.change().Verify(ctx, &Work{n: n}); err != nil {
+	if err := n.awaitUnlessReverted(ctx, n.verifyChange); err != nil {
 		return transition{}, err
 	}
 	return finish(ctx, n)
+}
+
+// verifyChange waits until the node reports its change, and passes the probes.
+func (n *node) verifyChange(ctx context.Context) error {
+	if err := n.change().Verify(ctx, &Work{n: n}); err != nil {
+		return err
+	}
+	return n.awaitProbes(ctx)
 }
 
 // leave ends the task of a node that does not come back. No check follows, because the cluster has lost a node on purpose.
@@ -127,10 +135,12 @@ func (n *node) awaitFit(ctx context.Context) error {
 	if more, err := n.endRepair(ctx); more || err != nil {
 		return err
 	}
-	if err := n.r.awaitHealthy(ctx, n.record); err != nil {
-		return err
-	}
-	return n.checkAfter(ctx)
+	return n.awaitUnlessReverted(ctx, func(ctx context.Context) error {
+		if err := n.r.awaitHealthy(ctx, n.record); err != nil {
+			return err
+		}
+		return n.checkAfter(ctx)
+	})
 }
 
 // upgraded returns the transition that ends the work on a node, at least until the next stop.

@@ -32,11 +32,16 @@ func (h *history) rebootsToday(b *box, happened bool) []reboot {
 }
 
 // judgeReboot lets only the first upgrade of a machine's day exceed the budget, because a long path would never begin.
+// A rollout that repairs a node has one reboot more.
 func (h *history) judgeReboot(b *box) {
 	if !h.isAutomatic() {
 		return
 	}
-	if today := h.rebootsToday(b, true); len(today) >= h.budget() && (today[0].run != h.run.ID || h.run.Software != upgrade.SoftwareTalos) {
+	budget := h.budget()
+	if h.will.repairRun == h.run.ID { // I24
+		budget++
+	}
+	if today := h.rebootsToday(b, true); len(today) >= budget && (today[0].run != h.run.ID || h.run.Software != upgrade.SoftwareTalos) {
 		h.blame("%s: I7: the daemon reboots %s after %d times in a day, and the budget is %d", time.Now().Format(time.TimeOnly), b.Name, len(today), h.budget())
 	}
 	h.will.reboots = append(h.will.reboots, reboot{b, time.Now(), h.run.ID, true})

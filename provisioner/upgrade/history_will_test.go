@@ -32,6 +32,8 @@ type will struct {
 	died map[*box]int
 	// failedChange has the nodes that have failed with a config or a Talos version, and have not completed a turn since.
 	failedChange map[string]bool
+	// repairRun is the latest rollout that has begun to repair one of them.
+	repairRun string
 	// reboots are those of automatic work, and savedReboots those before the backup.
 	reboots, savedReboots []reboot
 }
@@ -192,6 +194,9 @@ func (h *history) isGivenUp(b *box, j *job) bool {
 
 func (h *history) noteTurn(r upgrade.Record) {
 	h.noteAttempt(r)
+	if r.Repair && h.will.failedChange[r.Node] {
+		h.will.repairRun = r.Run
+	}
 	if r.Disruption == upgrade.DisruptionRemoval && r.State == upgrade.Failed {
 		h.will.mayBeSuspended = true
 	}

@@ -42,6 +42,8 @@ type Drift struct {
 	// Pending are the keys that it has, but that have had no effect yet. Manifests is true if the run must apply them because of it.
 	Pending   []machineconfig.Pending
 	Manifests bool
+	// ManifestsUnconfirmed is true if a manifest step has begun to apply them, and has failed or was interrupted.
+	ManifestsUnconfirmed bool
 	// Holdings returns what it has of the cluster's secrets. It is nil if the node was not compared. NewHoldings are nil unless the
 	// config changes them, and BesidesSecrets is true if it changes anything else.
 	Holdings       func() (rotation.Holdings, error)
@@ -101,7 +103,7 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	_ = group.Wait() // the functions return no error
 	trust := k.checkTrust(ctx, &s)
 	k.r.findVIP(ctx, s)
-	k.r.findRepairs(s)
+	k.r.findRepairs(ctx, s)
 	plan := MakePlan(k.r.o, s)
 	if !slices.ContainsFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role == ControlPlane && len(n.Stops) > 0 }) {
 		plan.Findings = withoutTwoMembers(plan.Findings)
@@ -116,11 +118,14 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	})
 	inWaves, workers := plan.inWaves(), plan.Workers()
 	for i, t := range tasks {
-		switch kept := k.proven.add(changeOf(t.Record), 0); {
-		case kept == 0 || t.Record.NewHost != "":
+		kept := k.proven.add(changeOf(t.Record), 0)
+		tasks[i].proven = kept > 0 && t.Record.NewHost == ""
+		switch {
+		case !tasks[i].proven:
 			tasks[i].Group = ""
 		case inWaves && t.Group != "":
 			tasks[i].Group, tasks[i].wave = t.Group+" "+changeOf(t.Record), k.r.o.waveSize(kept, workers)
+			tasks[i].Chassis = "" // a wave takes no node down
 		}
 	}
 	tasks, err := k.withRotation(&plan, k.withManifests(&plan, tasks))
@@ -138,7 +143,7 @@ func (k configChange) stepOf(r Record) ManifestStep {
 	return nil
 }
 
-func changeOf(r Record) string { return r.Component + " " + strings.Join(r.Keys, ", ") }
+func changeOf(r Record) string { return r.Role + " " + r.Component + " " + strings.Join(r.Keys, ", ") }
 
 // Apply tries the config, or stages it for the reboot that follows.
 func (k configChange) Apply(ctx context.Context, w *Work) error {
@@ -148,13 +153,6 @@ func (k configChange) Apply(ctx context.Context, w *Work) error {
 	mode, verdict := talos.ApplyStaged, VerdictConfig
 	if w.Record().Disruption == DisruptionTrial {
 		mode, verdict = talos.ApplyTry, VerdictUndone
-	} else if r := w.Record(); !r.Repair {
-		if err := w.n.probeBefore(ctx, k.r.o.Configs.Drift(ctx, r.Node, r.Host, r.Target.String())); err != nil {
-			return err
-		}
-		if err := w.Recheck(ctx); err != nil { // the probes take time
-			return err
-		}
 	}
 	switch err := k.r.o.Configs.Send(ctx, w.Record(), mode, w.tryTimeout()); {
 	case err == nil, mode == talos.ApplyTry && errors.Is(err, talos.ErrOutcomeUnknown): // a new network may have cut the answer off
@@ -178,8 +176,6 @@ func (k configChange) Verify(ctx context.Context, w *Work) error {
 		}
 	} else if d := k.r.o.Configs.Drift(ctx, r.Node, r.Host, r.Target.String()); d.Digest == r.Config && (d.Reboot || len(d.Findings) > 0) {
 		return Failure(VerdictConfig, "it has rebooted, but is not known to run the new config: %s%s", strings.Join(d.Keys, ", "), textOf(d.Findings))
-	} else if err := w.n.probeAfterReboot(ctx); err != nil {
-		return err
 	}
 	k.proven.add(changeOf(r), 1)
 	return nil

@@ -29,7 +29,8 @@ func (k configChange) manifests() ManifestStep {
 	return k.r.o.ManifestStep
 }
 
-// withManifests adds the manifest step to a plan, if a control plane needs it. It becomes a task when no other is left.
+// withManifests adds the manifest step to a plan, if a control plane needs it. It becomes a task when no other is left,
+// or as a repair when the control planes are done.
 func (k configChange) withManifests(plan *Plan, tasks []Task) []Task {
 	i := slices.IndexFunc(plan.Nodes, func(n PlanNode) bool { return n.Role == ControlPlane && n.machine.Drift.Manifests })
 	if i < 0 {
@@ -43,7 +44,17 @@ func (k configChange) withManifests(plan *Plan, tasks []Task) []Task {
 		plan.Findings = append(plan.Findings, Find(CodeManifestsSkipped, "", "the manifests are not applied, because %s", why))
 		return tasks
 	}
-	if step := k.planStep(n, ComponentManifests); len(tasks) == 0 && !plan.Has(ActionResume) {
+	step := k.planStep(n, ComponentManifests)
+	step.Record.Values = n.machine.Last.Values // a revert of these withdraws the step
+	switch {
+	case plan.Has(ActionResume), plan.Repairs(), slices.ContainsFunc(tasks, func(t Task) bool { return t.Record.Role == ControlPlane }):
+	case n.machine.Drift.ManifestsUnconfirmed && k.r.mayRepair(n.machine): // only this step makes the cluster healthy again
+		p := planner{Options: k.r.o, Survey: plan.survey}
+		n.machine.repair, step.Record.Repair = true, true
+		n.Findings = append(n.Findings, checkRepair(p, n.machine, n)...)
+		p.allowRepairs(plan)
+		return slices.Insert(tasks, 0, step)
+	case len(tasks) == 0:
 		return []Task{step}
 	}
 	return tasks

@@ -19,7 +19,7 @@ func (k talosUpgrade) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	for i, m := range s.Machines {
 		s.Machines[i].orderNote = notes[m.Host]
 	}
-	k.r.findBadVersions(s)
+	k.r.findRepairs(ctx, s)
 	k.r.readStaticPods(ctx, s)
 	plan := MakePlan(k.r.o, s)
 	k.r.checkBootConfigs(ctx, &plan)

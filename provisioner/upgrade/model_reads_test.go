@@ -2,6 +2,7 @@ package upgrade_test
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/testutil/adapttest"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -96,3 +98,29 @@ type (
 	unexpected struct{ nilTalos }
 	nilTalos   struct{ clients.Talos }
 )
+
+// podStart and leaseInterval are those of a kubelet in the lab.
+const podStart, leaseInterval = 3 * time.Second, 10 * time.Second
+
+func (w *world) SandboxImage(_ context.Context, host string) (string, error) {
+	return "registry.example/pause:1", w.reachable(host)
+}
+
+func (w *world) FailureCauses(_ context.Context, host string) ([]string, error) {
+	return nil, w.reachable(host)
+}
+
+func (w *world) Redact(_ context.Context, host, message string) (string, error) {
+	return strings.ReplaceAll(message, "hunter2", "[hidden]"), w.reachable(host)
+}
+
+func (kube) RunProbePod(ctx context.Context, p rolloutapi.ProbePod) error {
+	if p.DryRun {
+		return nil
+	}
+	return clock.Sleep(ctx, podStart)
+}
+
+func (kube) NodeStatus(context.Context, string) (rolloutapi.NodeStatus, error) {
+	return rolloutapi.NodeStatus{LeaseRenewed: time.Now().Truncate(leaseInterval)}, nil
+}

@@ -35,8 +35,11 @@ type node struct {
 	trial *trial
 	// wave is nil unless its trial ends together with those of other nodes.
 	wave *wave
-	// probes is nil until this process has probed the node before its change.
+	// probes is nil until this process has probed the node.
 	probes *probes
+	// problem is what the node is waited for. told is the last one that an event has named.
+	problem, told string
+	toldAt        time.Time
 }
 
 type (
@@ -76,7 +79,7 @@ func (n *node) enterStep(ctx context.Context, s step, message string, change fun
 // Fail ends the upgrade of the node with a reason. A cordoned node stays cordoned.
 func (n *node) Fail(ctx context.Context, err error) error {
 	f := &failure{verdict: VerdictUnfit, err: err}
-	_ = errors.As(err, &f)
+	_ = errors.As(n.addCauses(ctx, err), &f)
 	failed := n.update(ctx, func(r *Record) {
 		r.FailedIn, r.FailedStep = r.State, r.Step
 		r.State, r.Step, r.Message = Failed, "", string(f.verdict)

@@ -62,6 +62,8 @@ type Options struct {
 	SingleNode bool
 	// NoHealth skips the health check that Talos makes on a control plane, and ignores failing controllers and diagnostics.
 	NoHealth bool
+	// NoProbePod confirms changes without starting a pod on each node.
+	NoProbePod bool
 	// PowerCycle reboots nodes through their firmware and not by kexec.
 	PowerCycle bool
 	// BMCRescue allows one power cycle by the BMC if a node does not come back.

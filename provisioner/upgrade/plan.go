@@ -276,16 +276,21 @@ const minutesPerReboot = 5
 // schedule puts the nodes into order, and estimates the time. All nodes reach a stop before any continues to the next
 // one, so the order is that on the way to the first stop.
 func (p planner) schedule(plan *Plan) {
+	inWaves := plan.inWaves()
 	byStop := map[Version][]Turn{}
 	for _, n := range plan.with(ActionUpgrade) {
 		stops := n.Stops
 		if plan.Reboots += len(stops); len(stops) == 0 && len(n.Keys)+len(n.Components) > 0 {
 			stops = []Version{n.Version}
 		}
+		chassis := n.machine.Chassis
+		if inWaves {
+			chassis = ""
+		}
 		for _, stop := range stops {
 			byStop[p.stage(stop)] = append(byStop[p.stage(stop)], Turn{
 				Node: n.Node, ControlPlane: n.Role == ControlPlane, Leader: n.Leader, ServesAPI: n.machine.ServesAPI, HoldsVIP: n.machine.holdsVIP,
-				Chassis: n.machine.Chassis, Label: n.machine.Labels[p.OrderLabel],
+				Chassis: chassis, Label: n.machine.Labels[p.OrderLabel],
 			})
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -18,26 +18,40 @@ var errUnhealthy = errors.New("it was not healthy with the new config")
 // diagnostics once a minute, and needs up to three minutes to report one (controllers/runtime/diagnostics.go).
 const usualProbation, diagnosticsProbation = 12, 40
 
-// probation returns nil when the node has been healthy for a while, and its cluster and its wave are too.
-func (n *node) probation(ctx context.Context, host string) error {
+// mayEndEarly is true for a change that another node has proven, or that a rotation has generated, if a pod can confirm it.
+func (n *node) mayEndEarly(d Drift) bool {
+	generated := n.r.o.Rotation != nil && !d.BesidesSecrets
+	return (n.task.proven || generated) && n.probes.hasPassed(probePod) && !n.awaitsDiagnostics()
+}
+
+func (n *node) probationLength() time.Duration {
 	limits := n.r.o.Timeouts
-	needed, deadline := min(usualProbation*limits.Poll, limits.Try/3), n.record.Tried.Add(n.trial.length)
-	if n.probes.awaitsDiagnostics() {
-		needed = min(diagnosticsProbation*limits.Poll, n.trial.length/2)
+	if n.awaitsDiagnostics() {
+		return min(diagnosticsProbation*limits.Poll, n.trial.length/2)
 	}
+	return min(usualProbation*limits.Poll, limits.Try/3)
+}
+
+// probation returns nil when the node has shown that it is healthy, and its cluster and its wave are too. It returns an
+// ErrWithdrawn if the inventory takes back a change that has a problem.
+func (n *node) probation(ctx context.Context, host string) error {
+	needed, deadline := n.probationLength(), n.record.Tried.Add(n.trial.length)
 	passed := false
 	for since, last := time.Now(), "try mode timed out"; ; {
-		d := n.ailment(ctx, host)
+		d := n.observeTrial(ctx, host)
 		problem, final := cmp.Or(d.crash, d.problem), d.crash != ""
-		n.trial.countFailures(d, problem == "")
+		served := time.Since(since) >= needed
+		if !served {
+			n.probes.failingSince = time.Time{}
+		}
 		if problem != "" {
 			since, passed = time.Now(), false
-		} else if time.Since(since) >= needed && !passed && time.Now().Before(deadline) {
+		} else if (served || n.trial.mayEndEarly && n.trial.renewed) && !passed && time.Now().Before(deadline) {
 			var err error
 			if problem, final, err = n.lastChecks(ctx, host, d, deadline); err != nil {
 				return err
 			}
-			passed = problem == ""
+			passed, final = problem == "", final && served // an early attempt can only confirm
 		}
 		last = cmp.Or(problem, last) // the timer may have cured it just now
 		late := !time.Now().Before(deadline)
@@ -48,6 +62,8 @@ func (n *node) probation(ctx context.Context, host string) error {
 			return fmt.Errorf("%w: %s", errUnhealthy, last)
 		case failure != nil, late:
 			return cmp.Or(failure, errWave)
+		case problem != "" && n.r.isReverted(ctx, n.record):
+			return fmt.Errorf("cluster %s: %w: %w", n.r.o.Cluster, ErrWithdrawn, rolloutapi.ErrReverted)
 		}
 		if err := n.bide(ctx, problem, deadline); err != nil {
 			return err
@@ -55,19 +71,36 @@ func (n *node) probation(ctx context.Context, host string) error {
 	}
 }
 
-// quietPolls is the least distance between two events of a probation.
-const quietPolls = 6
-
-// bide says what a probation waits for, if that is news, and sleeps until the next look.
-func (n *node) bide(ctx context.Context, problem string, deadline time.Time) error {
-	t, poll := n.trial, n.r.o.Timeouts.Poll
-	if problem != "" && problem != t.told && time.Since(t.toldAt) >= quietPolls*poll {
-		t.told, t.toldAt = problem, time.Now()
-		if err := n.r.announce(ctx, []Record{n.record}, "waiting: "+problem+until(deadline)); err != nil {
-			return err
-		}
+// observeTrial is one look at the node in Talos and in Kubernetes. An eviction ends the trial at once, because more would follow.
+func (n *node) observeTrial(ctx context.Context, host string) diagnosis {
+	t, d := n.trial, n.ailment(ctx, host)
+	status, _ := n.readNodeStatus(ctx) // the API server may be restarting, and the last checks ask again
+	if err := n.findEvictions(status); err != nil && n.probes.hasPassed(probeEvictions) && !t.broken {
+		d.crash = probeResult{probeEvictions, err}.describeLoss()
 	}
-	return clock.Sleep(ctx, poll)
+	d.problem += t.explainSilence(d, status.LeaseRenewed)
+	settled := d.crash == "" && d.problem == ""
+	t.countFailures(d, settled)
+	if settled {
+		t.lease = cmp.Or(t.lease, status.LeaseRenewed)
+	} else {
+		t.lease = time.Time{}
+	}
+	t.renewed = settled && status.LeaseRenewed.After(t.lease)
+	return d
+}
+
+// explainSilence tells a node that has only lost its Talos API from one that has lost its network.
+func (t *trial) explainSilence(d diagnosis, lease time.Time) string {
+	if d.answers {
+		t.silentLease = time.Time{}
+		return ""
+	}
+	t.silentLease = cmp.Or(t.silentLease, lease)
+	if !lease.After(t.silentLease) {
+		return ""
+	}
+	return "; its kubelet still reaches Kubernetes, so check that its firewall and routes let this host connect to port 50000"
 }
 
 // lastChecks ends the probation of a node that has stayed healthy. final is true if waiting would not help.

@@ -5,123 +5,253 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// A running node needs no registry, no name server and no client of its kubelet for a while. So a change of these is probed.
+// A node is Ready for as long as its kubelet reports, even if it cannot start a pod. So every change is followed by probes of
+// what the node is for (I21). Only those count that passed before the change.
 
+// The probes. Their names complete "it can no longer", and are stored in records.
 const (
-	probePull, probeResolve, probeKubelet = "pull from ", "resolve names", "serve its kubelet API"
-	// probeAttempts is how often in a row a probe must fail.
-	probeAttempts = 2
+	probeResolve   = "resolve names"
+	probePod       = "start a pod"
+	probeKubelet   = "serve its kubelet API"
+	probeEvictions = "keep its pods"
+	// probePull is followed by a registry.
+	probePull = "pull from "
 )
 
-// probes are the active checks of one change on one node. Only those count that passed before it.
+// probePatience is for how many polls a probe must fail in try mode.
+const probePatience = 6
+
+// probes are the active checks of one change on one node.
 type probes struct {
 	observers []machineconfig.Observer
 	timeout   time.Duration
-	passed    []string
-	failures  int
+	// passed are the probes that passed before the change, in their order.
+	passed []string
+	// object is the name of the Node object, and image the last known sandbox image.
+	object, image string
+	// before is nil if an earlier process has made the change.
+	before       *rolloutapi.NodeStatus
+	failingSince time.Time
 }
 
-// probeBefore notes what the node can do with its old config, and says what cannot be verified.
-func (n *node) probeBefore(ctx context.Context, d Drift) error {
-	p, began := &probes{observers: slices.Collect(maps.Keys(d.Observers)), timeout: 2 * n.r.o.Timeouts.Call}, time.Now()
-	var failed []string
-	for name, err := range n.probe(ctx, p, n.record.Host) {
-		if err == nil {
-			p.passed = append(p.passed, name)
-		} else if name != probeKubelet { // Talos' diagnostic stands in for it
-			failed = append(failed, name)
-		}
-	}
-	slices.Sort(p.passed)
-	slices.Sort(failed)
-	if len(failed) == 0 { // otherwise the timeout has set the pace
-		p.timeout += 2 * time.Since(began)
-	}
-	if n.probes = p; len(failed) == 0 {
-		return ctx.Err()
-	}
-	return n.r.announce(ctx, []Record{n.record}, "not verified: it cannot "+strings.Join(failed, " or ")+" with its current config either")
+// probeResult is the result of one probe.
+type probeResult struct {
+	name string
+	err  error
 }
 
 func (p *probes) uses(observer machineconfig.Observer) bool {
 	return p != nil && slices.Contains(p.observers, observer)
 }
 
-// probe runs the probes of the change's observers, and returns their results by name.
-func (n *node) probe(ctx context.Context, p *probes, host string) map[string]error {
-	results := map[string]error{}
-	if p.uses(machineconfig.ObserveResolver) {
-		if results[probeResolve] = n.r.talos.ProbeResolver(ctx, host, p.timeout); results[probeResolve] != nil && slices.Contains(p.passed, probeResolve) {
-			return results // the pulls would only run into their timeout
+func (p *probes) hasPassed(name string) bool { return p != nil && slices.Contains(p.passed, name) }
+
+// newProbes returns the probes of a turn, with the results that its record has.
+func (n *node) newProbes(ctx context.Context) *probes {
+	p := &probes{timeout: 2 * n.r.o.Timeouts.Call, passed: n.record.Probes, object: n.record.KubernetesName}
+	if p.object == "" && !n.r.o.NoDrain { // the only node of a cluster is not cordoned
+		if k := n.r.inspect(ctx, n.record.Host).Kubernetes; !k.Unregistered {
+			p.object = k.Name
 		}
 	}
-	if p.uses(machineconfig.ObservePull) || p.uses(machineconfig.ObserveResolver) {
-		pulls, err := n.r.talos.ProbeRegistries(ctx, host, p.timeout)
-		for registry, err := range pulls {
-			results[probePull+registry] = err
-		}
-		if err != nil {
-			results[probePull+"any registry"] = err
-		}
-	}
-	if p.uses(machineconfig.ObserveKubelet) {
-		results[probeKubelet] = n.callKubelet(ctx, host)
-	}
-	return results
+	return p
 }
 
-func (n *node) callKubelet(ctx context.Context, host string) error {
-	seen := n.r.inspect(ctx, host)
-	if seen.Kubernetes.Name == "" {
-		return cmp.Or(seen.Err, errors.New("it does not report the name of its Node"))
+// probeBefore notes what the node can do before its change, and says what cannot be verified.
+func (n *node) probeBefore(ctx context.Context, d Drift) error {
+	p := n.newProbes(ctx)
+	p.observers, p.passed = slices.Collect(maps.Keys(d.Observers)), nil
+	n.probes = p
+	if status, err := n.readNodeStatus(ctx); err == nil {
+		p.before = &status
+	}
+	var unverified []string
+	names := []string{probeResolve, probeKubelet, probeEvictions}
+	if p.uses(machineconfig.ObservePull) || p.uses(machineconfig.ObserveResolver) { // the probe pod only needs one registry
+		names = append(names, probePull)
+	}
+	if n.interruptsCNI(d) {
+		unverified = append(unverified, "no probe pod runs, because the CNI may not work until the whole cluster has this change")
+	} else {
+		names = append(names, probePod)
+	}
+	began := time.Now()
+	for result := range n.runProbes(ctx, n.record.Host, names) {
+		switch {
+		case result.err == nil:
+			p.passed = append(p.passed, result.name)
+		case errors.Is(result.err, errors.ErrUnsupported), result.name == probeKubelet: // Talos' diagnostic stands in for the latter
+		default:
+			unverified = append(unverified, fmt.Sprintf("it cannot %s before the change: %v", result.name, result.err))
+		}
+	}
+	if len(unverified) == 0 || ctx.Err() != nil {
+		p.timeout += 2 * time.Since(began)
+		return ctx.Err()
+	}
+	return n.r.announce(ctx, []Record{n.record}, "not verified: "+strings.Join(unverified, "; "))
+}
+
+// interruptsCNI reports whether a change takes the CA, the tokens or the endpoint away that the pods of a CNI use.
+func (n *node) interruptsCNI(d Drift) bool {
+	return n.record.Role == ControlPlane && n.r.switchesCA.Load() || len(d.Breaks) > 0 && n.r.o.Rotation == nil
+}
+
+// runProbes runs some probes in the order in which one failure explains the next.
+func (n *node) runProbes(ctx context.Context, host string, names []string) iter.Seq[probeResult] {
+	return func(yield func(probeResult) bool) {
+		for _, kind := range []string{probeResolve, probePull, probePod, probeKubelet, probeEvictions} {
+			if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, kind) }) {
+				continue
+			}
+			for _, result := range n.runProbe(ctx, host, kind) {
+				if !yield(result) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (n *node) runProbe(ctx context.Context, host, kind string) []probeResult {
+	var err error
+	switch kind {
+	case probePull:
+		return n.pullFromRegistries(ctx, host)
+	case probeResolve:
+		err = n.resolveName(ctx, host)
+	case probePod:
+		err = n.startProbePod(ctx, host)
+	case probeKubelet:
+		err = n.callKubelet(ctx)
+	case probeEvictions:
+		err = n.checkEvictions(ctx)
+	}
+	return []probeResult{{kind, err}}
+}
+
+func (n *node) pullFromRegistries(ctx context.Context, host string) (results []probeResult) {
+	pulls, err := n.r.talos.ProbeRegistries(ctx, host, n.probes.timeout)
+	if err != nil {
+		return []probeResult{{probePull + "any registry", err}}
+	}
+	for _, registry := range slices.Sorted(maps.Keys(pulls)) {
+		results = append(results, probeResult{probePull + registry, pulls[registry]})
+	}
+	return append(results, probeResult{probePull + "any registry", nil})
+}
+
+func (n *node) resolveName(ctx context.Context, host string) error {
+	timeout := n.probes.timeout
+	if !n.probes.hasPassed(probeResolve) && !n.probes.uses(machineconfig.ObserveResolver) {
+		timeout = n.r.o.Timeouts.Call / 3 // a site without a name server waits this long for every node
+	}
+	return n.r.talos.ProbeResolver(ctx, host, timeout)
+}
+
+func (n *node) callKubelet(ctx context.Context) error {
+	if n.probes.object == "" {
+		return errors.ErrUnsupported
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
 	defer cancel()
-	return n.r.kubernetes.ProbeKubelet(ctx, seen.Kubernetes.Name)
+	return n.r.kubernetes.ProbeKubelet(ctx, n.probes.object)
 }
 
-// brokenProbe names what the node could do before its change, and cannot do now. final is true after several failures.
-func (n *node) brokenProbe(ctx context.Context, host string) (problem string, final bool) {
-	p := n.probes
-	if p == nil || len(p.passed) == 0 {
-		return "", false
-	}
-	results := n.probe(ctx, p, host)
-	for _, name := range slices.Sorted(maps.Keys(results)) {
-		if err := results[name]; err != nil && (slices.Contains(p.passed, name) || name == probePull+"any registry") {
-			p.failures++
-			return fmt.Sprintf("it can no longer %s: %v", name, err), p.failures >= probeAttempts && name != probeKubelet // an approver may be slow
+// findLoss returns the first probe that passed before the change and fails now, or the zero value.
+func (n *node) findLoss(ctx context.Context, host string) probeResult {
+	for result := range n.runProbes(ctx, host, n.probes.passed) {
+		if result.err != nil && n.probes.hasPassed(result.name) && !errors.Is(result.err, errors.ErrUnsupported) {
+			return result
 		}
 	}
-	p.passed = nil
-	return "", false
+	return probeResult{}
+}
+
+func (r probeResult) describeLoss() string {
+	return fmt.Sprintf("it can no longer %s: %v", r.name, r.err)
+}
+
+// brokenProbe names what the node has lost in try mode. final is true once that has lasted.
+func (n *node) brokenProbe(ctx context.Context, host string) (problem string, final bool) {
+	p, began := n.probes, time.Now()
+	loss := n.findLoss(ctx, host)
+	if loss.err == nil {
+		p.failingSince = time.Time{}
+		return "", false
+	}
+	p.failingSince = cmp.Or(p.failingSince, began)
+	lasts := began.Sub(p.failingSince) >= probePatience*n.r.o.Timeouts.Poll
+	awaitsApprover := loss.name == probeKubelet && (p.uses(machineconfig.ObserveKubelet) || p.uses(machineconfig.ObserveAddresses))
+	return loss.describeLoss(), lasts && !awaitsApprover
 }
 
 // awaitsDiagnostics reports whether only Talos' diagnostics can tell that the restarted kubelet serves its API.
-func (p *probes) awaitsDiagnostics() bool {
-	return p.uses(machineconfig.ObserveKubelet) && !slices.Contains(p.passed, probeKubelet)
+func (n *node) awaitsDiagnostics() bool {
+	return n.probes.uses(machineconfig.ObserveKubelet) && !n.probes.hasPassed(probeKubelet) && !n.record.Repair
 }
 
-// probeAfterReboot returns a failure if the node has lost something with its staged config.
-func (n *node) probeAfterReboot(ctx context.Context) error {
-	for deadline := time.Now().Add(n.r.o.Timeouts.Verify); ; {
-		switch problem, final := n.brokenProbe(ctx, n.record.Host); {
-		case problem == "":
-			return nil
-		case final || time.Now().After(deadline):
-			return cmp.Or(ctx.Err(), Failure(VerdictNotReady, "it has booted its new config, but %s", problem))
+// isProbed is false for tasks that leave the work of their node alone, and for an API server, whose node has a further task.
+func (n *node) isProbed() bool {
+	r := n.record
+	if r.Disruption == DisruptionReboot {
+		return !r.Relieves
+	}
+	return r.Component == ComponentManifests || n.r.o.Software == SoftwareKubernetes && r.Component != string(talos.APIServer)
+}
+
+// thenProbe runs the probes after the last step before a change that cannot undo itself. The record keeps the result, so that
+// neither a retry nor a repair takes a broken node for its usual self.
+func thenProbe(step handler) handler {
+	return func(ctx context.Context, n *node) (transition, error) {
+		t, err := step(ctx, n)
+		if err != nil || n.over || !n.isProbed() || n.record.Repair || n.record.Probes != nil {
+			return t, err
 		}
-		if err := clock.Sleep(ctx, n.r.o.Timeouts.Poll); err != nil {
+		var drift Drift
+		if r := n.record; r.Component == componentStaged {
+			drift = n.r.o.Configs.Drift(ctx, r.Node, r.Host, r.Target.String())
+		}
+		if err := n.probeBefore(ctx, drift); err != nil {
+			return transition{}, err
+		}
+		t.Change = func(r *Record) { r.Probes = n.probes.passed }
+		return t, nil
+	}
+}
+
+// awaitProbes waits until the node can do what it could before its change. A CNI may need minutes after a reboot.
+func (n *node) awaitProbes(ctx context.Context) error {
+	if len(n.record.Probes) == 0 {
+		return nil
+	}
+	if n.probes == nil {
+		n.probes = n.newProbes(ctx)
+	}
+	limits := n.r.o.Timeouts
+	for deadline := time.Now().Add(limits.Verify); ; {
+		loss := n.findLoss(ctx, n.record.Host)
+		switch {
+		case loss.err == nil, ctx.Err() != nil:
+			return ctx.Err()
+		case time.Now().After(deadline):
+			return &failure{verdict: VerdictNotReady, err: errors.New("the change was applied, but " + loss.describeLoss()), hint: probeHint}
+		}
+		if err := n.bide(ctx, loss.describeLoss(), deadline); err != nil {
 			return err
 		}
 	}
 }
+
+const probeHint = resumeHint + " probes it again"

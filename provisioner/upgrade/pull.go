@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -17,8 +18,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// ErrPull is part of the error of a run whose installers could not be pulled. No further node was touched.
-var ErrPull = errors.New("an installer image cannot be pulled")
+// ErrPull is part of the error of a run whose images could not be pulled. No further node was touched.
+var ErrPull = errors.New("an image cannot be pulled")
 
 // Pull is an image that a node pulls in advance, and the function that orders it.
 type Pull struct {
@@ -29,9 +30,9 @@ type Pull struct {
 // PullAhead makes nodes pull images, except those that they have pulled for this process already.
 func (r *Runner) PullAhead(ctx context.Context, pulls []Pull) error {
 	var (
-		mu    sync.Mutex
-		errs  []error
-		group errgroup.Group
+		mu     sync.Mutex
+		failed = map[string]*pullFailure{}
+		group  errgroup.Group
 	)
 	group.SetLimit(r.o.Parallel)
 	left := slices.DeleteFunc(slices.Clone(pulls), func(p Pull) bool { return r.pulled[p.Host+" "+p.Image] })
@@ -45,7 +46,9 @@ func (r *Runner) PullAhead(ctx context.Context, pulls []Pull) error {
 			defer mu.Unlock()
 			r.pulled[p.Host+" "+p.Image] = err == nil
 			if err != nil {
-				errs = append(errs, fmt.Errorf("%s: %s: %w", p.Node, p.Image, err))
+				f := cmp.Or(failed[p.Image], &pullFailure{err: err})
+				f.nodes = append(f.nodes, p.Node)
+				failed[p.Image] = f
 			}
 			return nil
 		})
@@ -54,10 +57,34 @@ func (r *Runner) PullAhead(ctx context.Context, pulls []Pull) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("cluster %s: interrupted: %w", r.o.Cluster, ctx.Err())
 	}
-	if len(errs) > 0 {
-		return fmt.Errorf("cluster %s: %w: %w: %w; check the version, the schematic and the registry", r.o.Cluster, ErrParked, ErrPull, errors.Join(errs...))
+	return r.describePulls(failed)
+}
+
+// pullFailure has the nodes that cannot pull one image, and the first of their errors.
+type pullFailure struct {
+	nodes []string
+	err   error
+}
+
+// describePulls names each image once, however many nodes lack it.
+func (r *Runner) describePulls(failed map[string]*pullFailure) error {
+	if len(failed) == 0 {
+		return nil
 	}
-	return nil
+	errs := make([]error, 0, len(failed))
+	for _, image := range slices.Sorted(maps.Keys(failed)) {
+		f := failed[image]
+		subject := wording.FoldNames(slices.Sorted(slices.Values(f.nodes)))
+		if !strings.Contains(f.err.Error(), image) {
+			subject += ": " + image
+		}
+		errs = append(errs, fmt.Errorf("%s: %w", subject, f.err))
+	}
+	hint := "check the version and the registry"
+	if r.o.Software == SoftwareTalos {
+		hint = "check the version, the schematic and the registry"
+	}
+	return fmt.Errorf("cluster %s: %w: %w: %w; %s", r.o.Cluster, ErrParked, ErrPull, errors.Join(errs...), hint)
 }
 
 // announcePulls publishes one event for each image, because a pull may take minutes in which no node changes its state.

@@ -1,10 +1,13 @@
 package upgrade_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 func TestAnEventSaysWhichNodesPullAnImageAndUntilWhen(t *testing.T) {
@@ -28,6 +31,18 @@ func TestAnEventSaysWhichNodesPullAnImageAndUntilWhen(t *testing.T) {
 			if len(told) != 1 || told[0].Run != o.RunID || !strings.Contains(told[0].Message, nodes) || !strings.Contains(told[0].Message, deadline) {
 				t.Errorf("want one event with%sand %s: %+v", nodes, deadline, told)
 			}
+		}
+	})
+}
+
+func TestAnImageThatNoNodeCanPullIsNamedOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 2, "v1.13.4")
+		w.broken["Pull"] = talos.ErrImageNotFound
+		_, err := w.upgrade(w.options("v1.13.9"))
+		if !errors.Is(err, talos.ErrImageNotFound) || strings.Count(err.Error(), schematicA) != 1 || !strings.Contains(err.Error(), "cp-[1-3],w-[1-2]") {
+			t.Errorf("the run ended with %v", err)
 		}
 	})
 }

@@ -161,7 +161,7 @@ const (
 
 	// These codes say what a change of machine configs has left without an effect.
 	CodePending          Code = "pending"           // nodes have a key of their machine config, but it has had no effect yet; the message says what it needs
-	CodeNotVerified      Code = "not-verified"      // try mode has no check for these keys, and only notices a controller that fails on them
+	CodeNotVerified      Code = "not-verified"      // try mode has no check for the effect of these keys, or the probe pod cannot run
 	CodeTwoCommits       Code = "manifests-last"    // the rollout changes both the kubelet and the manifests, which reach the cluster after the workers
 	CodeManifestsSkipped Code = "manifests-skipped" // the rollout does not apply the manifests, so their changes stay pending
 )
@@ -276,7 +276,7 @@ var reasons = map[Code]reason{
 	CodeAddressTaken:    {ScopeNode, "give the node a free address; it follows when the other node has moved"},
 	CodeHoldsVIP:        {ScopeNote, "nothing; as a canary, choose another control plane"},
 	CodeAPIRestarts:     {ScopeNote, "nothing; pods keep running"},
-	CodeRepair:          {ScopeNote, "if the config is not the cause, skip the node with --exclude"},
+	CodeRepair:          {ScopeNote, "if its config or version is not the cause, skip the node with --exclude"},
 	CodeQuorum:          {ScopeRun, "bring the other members back first; `talosctl etcd status` shows them"},
 
 	CodeConfigBreaking: {ScopeRun, "revert it, or accept it by name with `provision config apply --allow-breaking`; the daemon never makes such a change"},

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,8 +91,15 @@ func (n *node) awaitBoot(ctx context.Context) (transition, error) {
 	if n.record.API == Legacy {
 		timeout += n.r.o.Timeouts.Install // the node installs before it reboots
 	}
-	verdict, seen, err := n.watch(ctx, timeout, booted)
-	switch {
+	deadline := time.Now().Add(timeout)
+	var errEvent error
+	verdict, seen, err := n.watch(ctx, timeout, func(r Record, seen talos.Running) bool {
+		if n.hasRebootedWithoutAPI(ctx, seen) {
+			errEvent = n.announceWait(ctx, "its Node has rebooted and is Ready, but its Talos API does not respond", deadline)
+		}
+		return errEvent != nil || booted(r, seen)
+	})
+	switch err = cmp.Or(err, errEvent); {
 	case err != nil:
 		return transition{}, err
 	case booted(n.record, seen):

@@ -8,11 +8,10 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
-	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// A repair is the turn of a node that a config or a withdrawn Talos version has broken. The health of the cluster and the user's checks do not delay
+// A repair is the turn of a node that a config or a Talos version may have broken. The health of the cluster and the user's checks do not delay
 // it, because they may fail for that very reason. Repairs go first and one at a time, and the gates hold again for every
 // other node. A hold, the approval, the window and the quorum of etcd count as always.
 
@@ -61,102 +60,6 @@ func putRepairsFirst(batches [][]string, repaired []string) (ordered [][]string)
 	return ordered
 }
 
-// ails reports whether a node that answers is not at work.
-func (s Survey) ails(m Machine) bool {
-	return m.Running.Reached && (verdict.Unready(m.Running) != "" || m.Kubernetes != nil && !m.Kubernetes.Ready || s.Etcd.Status[m.Name].Err != nil)
-}
-
-// unconverged reports whether Talos has not carried out the node's config.
-func (m Machine) unconverged() bool { return len(verdict.Convergence(m.Name, m.Running)) > 0 }
-
-// mayRunConfig reports whether a turn that has not ended well may have left its config on the node.
-func (r Record) mayRunConfig() bool {
-	if r.Config == "" || !r.touched() {
-		return false
-	}
-	if r.State == Failed {
-		r.State, r.Step = r.FailedIn, r.FailedStep
-	}
-	return r.applied() || r.State == Uncordoned || r.Verdict == VerdictStranded
-}
-
-// recall reads the records of the last rollout, if that has ended and may have left a node for this one to repair.
-func (r *Runner) recall(ctx context.Context, last Run) (err error) {
-	if r.former = nil; (r.o.Software.kind().Configures || last.Withdrawn) && last.Software == r.o.Software && !last.Finished.IsZero() {
-		r.former, err = r.o.Store.Records(ctx, r.o.Cluster, last.ID)
-	}
-	return err
-}
-
-// mayRepair reports whether the run has not begun, or its approved plan has the repair of a node (I18).
-func (r *Runner) mayRepair(m Machine) bool {
-	approved := r.currentRun().Approved
-	if approved == nil {
-		return true
-	}
-	entry, _ := approved.Find(m.Name, m.Running.Facts.UUID)
-	return slices.Contains(entry.Changes, approval.Repair)
-}
-
-// lastRecord returns the record of a node in this run, or else in the one that recall has read.
-func (r *Runner) lastRecord(m Machine) Record {
-	former, found := findRecord(r.former, m)
-	if found && m.Last.Node == "" && sameUUID(former.UUID, m.Running.Facts.UUID) {
-		return former
-	}
-	return m.Last
-}
-
-// findBadVersions marks the nodes that have failed with the Talos of a withdrawn upgrade, and do not work with it.
-func (r *Runner) findBadVersions(s Survey) {
-	for i := range s.Machines {
-		m := &s.Machines[i]
-		last := r.lastRecord(*m)
-		replaces := last.Target != r.o.Target || m.Schematic != "" && m.Schematic != last.Schematic
-		failed := m.Last.Node == "" && last.State == Failed && last.runsTarget(m.Running)
-		m.repair = failed && replaces && m.Held == "" && (s.ails(*m) || m.unconverged()) && r.mayRepair(*m)
-	}
-}
-
-// runsTarget reports whether a node has booted the Talos of its turn.
-func (r Record) runsTarget(seen talos.Running) bool {
-	return booted(r, seen) && sameVersion(seen.Version, r.Target) && seen.Schematic == r.Schematic
-}
-
-// findRepairs marks the nodes of a survey whose config is repaired.
-func (r *Runner) findRepairs(s Survey) {
-	var differing []*Machine
-	for i := range s.Machines {
-		if m := &s.Machines[i]; len(m.Drift.Keys) > 0 && m.Held == "" {
-			differing = append(differing, m)
-		}
-	}
-	selected := len(slices.DeleteFunc(slices.Clone(s.Machines), r.o.Excludes))
-	for _, m := range differing {
-		if !r.mayRepair(*m) {
-			continue
-		}
-		// Without a record, only a person can know that the config is the cause, and says so by changing no other node.
-		// A node that is at work may not come back from a reboot with a failing controller, so it must be named.
-		ails := s.ails(*m) || selected == 1 && len(s.Machines) > 1 && !m.Drift.Live && m.unconverged()
-		m.relieves = s.Etcd.NoSpace() && m.Running.Role == ControlPlane && m.Drift.RaisesEtcdQuota && !m.InFlight
-		if m.relieves || r.hasBroken(s, *m) || !r.o.Automatic && !m.InFlight && len(differing) == 1 && ails {
-			m.repair, m.InFlight = true, false
-		}
-	}
-}
-
-// hasBroken reports whether the last turn of a node has failed with another config than the wanted one, or was a repair
-// that is not complete. A person need not wait for the failure of a turn that is interrupted.
-func (r *Runner) hasBroken(s Survey, m Machine) bool {
-	last := r.lastRecord(m)
-	if last.Repair && last.State != Upgraded && !m.InFlight {
-		return true
-	}
-	failed := last.State == Failed || last.Repair || !r.o.Automatic && (s.ails(m) || m.unconverged())
-	return failed && last.mayRunConfig() && last.Config != m.Drift.Digest
-}
-
 // checkRepair announces a repair.
 func checkRepair(p planner, m Machine, _ *PlanNode) []Finding {
 	if !m.repair {
@@ -185,8 +88,12 @@ func (p planner) allowRepairs(plan *Plan) {
 	if len(repaired) == 0 {
 		for _, n := range plan.with(ActionUpgrade) {
 			i := slices.IndexFunc(n.Findings, func(f Finding) bool { return f.Code == CodeNotRunning || f.Code == CodeNotReady })
-			if i >= 0 && len(n.Keys) > 0 {
+			switch {
+			case i < 0:
+			case len(n.Keys) > 0:
 				n.Findings[i].Hint += repairAlone(n.Node)
+			case p.Software == SoftwareTalos && len(n.Stops) > 0:
+				n.Findings[i].Hint += "; if its Talos version is the cause, upgrade it alone with `provision upgrade --cluster NAME --node " + n.Node + " --to " + p.Target.String() + "`"
 			}
 		}
 		return
@@ -251,6 +158,9 @@ func (r *Runner) asRepair(m Machine, record *Record) {
 		return
 	}
 	record.Message = "repair: " + record.Message
+	if last := r.lastRecord(m); last.State != Upgraded && !m.relieves {
+		record.Probes = last.Probes
+	}
 	switch k := m.Kubernetes; {
 	case m.relieves: // a cordon is a write
 		record.Relieves, record.KubernetesName = true, ""

@@ -107,6 +107,7 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	r.shown, r.repairsAPI = r.approve(plan, run), plan.repairsAPI()
 	plan.Opens, plan.Continues, plan.Owed = r.Opens(), run.ID, run.Begun
 	plan.Findings = append(plan.Findings, r.checkFindings(ctx, plan)...)
+	plan.Findings = append(plan.Findings, r.planProbePod(ctx, plan)...)
 	if kind := run.Software.kind(); other {
 		f := Find(CodeUnfinished, "", "the %s is unfinished (%s)", kinds.Fill(kind.Title, "{cluster}", run.Cluster, "{to}", run.Target.String()), run.ID)
 		plan.Findings = append(plan.Findings, f.in(run.Cluster))

@@ -140,6 +140,8 @@ type Record struct {
 	Relieves bool `json:"relieves,omitempty"`
 	// Inherited names the failing controllers and the diagnostics that the node had before its turn, which is not blamed for them.
 	Inherited []string `json:"inherited,omitempty"`
+	// Probes are those that the node passed before its change, and must pass again.
+	Probes []string `json:"probes,omitempty"`
 
 	// NetBooted is true if the node has booted the target from the network, and must still install it.
 	NetBooted bool `json:"netBooted,omitempty"`

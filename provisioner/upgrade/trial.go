@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/clock"
@@ -72,6 +73,8 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 	err := n.probation(ctx, host)
 	if err == nil {
 		objection = n.objection(ctx)
+	} else if errors.Is(err, ErrWithdrawn) {
+		objection, err = err, nil
 	}
 	if err == nil && objection == nil {
 		err = n.r.kind.Verify(ctx, &Work{n: n})
@@ -86,10 +89,18 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 	}
 	n.wave.leave(n.record.Node, err != nil)
 	left := n.leftovers(ctx, host)
-	if err := n.enterStep(ctx, stepNone, fmt.Sprintf("waiting for the rollback: %v%s%s", cmp.Or(err, objection), left, until(n.undone())), nil); err != nil {
+	if errors.Is(err, errUnhealthy) {
+		trying, cancel := context.WithDeadline(ctx, n.record.Tried.Add(n.trial.length))
+		err = fmt.Errorf("%w%s", err, n.readCauses(trying, host))
+		cancel()
+	}
+	if err := n.enterStep(ctx, stepNone, "waiting for the rollback: "+summarizeFailure(cmp.Or(err, objection))+left+until(n.undone()), nil); err != nil {
 		return transition{}, err
 	}
 	back, errUndo := n.awaitUndo(ctx)
+	if f, stranded := errors.AsType[*failure](errUndo); stranded && err != nil {
+		f.err = fmt.Errorf("%w; %w", err, f.err)
+	}
 	switch {
 	case errUndo != nil:
 		return transition{}, errUndo
@@ -108,6 +119,17 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 	}
 	return transition{}, Failure(VerdictConfig, "confirm its new config: %w", err)
 }
+
+// summarizeFailure leaves the quoted logs to the result of the node.
+func summarizeFailure(err error) string {
+	problem, unhealthy := strings.CutPrefix(err.Error(), errUnhealthy.Error()+": ")
+	if end := strings.IndexAny(problem, ":;"); unhealthy && end > 0 && len(problem) > longestSummary {
+		return problem[:end]
+	}
+	return problem
+}
+
+const longestSummary = 120
 
 // undone returns when the timer of the trial has certainly run out. The records of released versions lack its end.
 func (n *node) undone() time.Time {

@@ -36,9 +36,13 @@ type trial struct {
 	overlap time.Time
 	// serving has the containers of the API server at the last look, if it was ready.
 	serving string
-	// told is the last problem that an event has named.
-	told   string
-	toldAt time.Time
+	// mayEndEarly is true if evidence can replace the rest of the probation.
+	mayEndEarly bool
+	// lease is the renewal of the Node's Lease that was seen when the node had settled. renewed is true after a further one.
+	lease   time.Time
+	renewed bool
+	// silentLease is the renewal that was seen when its Talos API stopped responding.
+	silentLease time.Time
 }
 
 const (
@@ -68,10 +72,11 @@ func watching(step handler) handler {
 		if err := n.probeBefore(ctx, drift); err != nil {
 			return transition{}, err
 		}
+		t.mayEndEarly = n.mayEndEarly(drift)
 		switch r := n.record; {
 		case r.Role == ControlPlane && r.NewHost != "":
 			t.length *= movingMember
-		case r.Role == ControlPlane && drift.RestartsAPI, n.probes.awaitsDiagnostics():
+		case r.Role == ControlPlane && drift.RestartsAPI, n.awaitsDiagnostics():
 			t.length *= restartingAPI
 		}
 		if t.changesManifests = n.record.Role == ControlPlane && n.probes.uses(machineconfig.ObserveManifests); t.changesManifests {
@@ -161,7 +166,7 @@ func (n *node) examine(ctx context.Context, host string) diagnosis {
 	if t := n.trial; t != nil {
 		n.addMirrorPods(ctx, seen, now)
 		d.crash = cmp.Or(t.crashingService(seen, now), t.crashingPod(seen, now), t.newDiagnostic(seen))
-		d.problem = cmp.Or(d.problem, t.pendingPod(now), t.unsetParams(now), t.unassignedAddresses(now), t.unmountedVolume(now))
+		d.problem = cmp.Or(d.problem, t.staleKubelet(now), t.pendingPod(now), t.unsetParams(now), t.unassignedAddresses(now), t.unmountedVolume(now))
 	}
 	if d.problem == "" {
 		d.problem = cmp.Or(n.memberProblem(ctx, host, now), n.objectProblem(ctx, seen, now))
@@ -195,6 +200,13 @@ func (t *trial) pendingPod(now talos.Effects) string {
 		}
 	}
 	return ""
+}
+
+func (t *trial) staleKubelet(now talos.Effects) string {
+	if now.StaleKubelet == t.before.StaleKubelet {
+		return ""
+	}
+	return now.StaleKubelet
 }
 
 // unsetParams names the kernel parameters that have been refused since the trial began.
@@ -252,7 +264,7 @@ func (t *trial) crashingPod(seen talos.Running, now talos.Effects) (crash string
 	for _, name := range slices.Sorted(maps.Keys(now.Pods)) {
 		pod := now.Pods[name]
 		was, existed := t.before.Pods[name]
-		served := t.serving != "" && t.serving == last
+		served := seen.Role == Worker || t.serving != "" && t.serving == last
 		if name == apiServerPod {
 			served = seen.Etcd.Healthy
 		}

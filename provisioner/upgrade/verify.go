@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
+	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -12,7 +14,15 @@ import (
 // verifyReboot waits until the node is as it should be for a while, and then removes our cordon. Only what the node
 // reports counts, and not how a call ended.
 func verifyReboot(ctx context.Context, n *node) (transition, error) {
-	verdict, seen, err := n.watch(ctx, n.r.o.Timeouts.Verify, nil)
+	var verdict Verdict
+	var seen talos.Running
+	err := n.awaitUnlessReverted(ctx, func(ctx context.Context) (err error) {
+		verdict, seen, err = n.awaitReady(ctx)
+		if err != nil || verdict != VerdictUpgraded {
+			return err
+		}
+		return n.verifyChange(ctx)
+	})
 	switch {
 	case err != nil:
 		return transition{}, err
@@ -21,9 +31,6 @@ func verifyReboot(ctx context.Context, n *node) (transition, error) {
 		return transition{State: Drained, Message: "it has booted its old version, and can now install safely", Change: func(r *Record) { r.NetBooted = false }}, nil
 	case verdict != VerdictUpgraded:
 		return n.rescueOrFail(ctx, verdict, seen)
-	}
-	if err := n.r.kind.Verify(ctx, &Work{n: n}); err != nil {
-		return transition{}, err
 	}
 	if !n.record.Cordoned {
 		return transition{State: Uncordoned, Message: "it runs " + n.record.Target.String()}, nil
@@ -35,6 +42,18 @@ func verifyReboot(ctx context.Context, n *node) (transition, error) {
 		State: Uncordoned, Message: "it runs " + n.record.Target.String() + " and is schedulable again",
 		Change: func(r *Record) { r.Cordoned = false },
 	}, n.uncordon(ctx)
+}
+
+// awaitReady watches a node that has rebooted, and says at once if something keeps failing there.
+func (n *node) awaitReady(ctx context.Context) (Verdict, talos.Running, error) {
+	timeout := n.r.o.Timeouts.Verify
+	deadline := time.Now().Add(timeout)
+	var errEvent error
+	result, seen, err := n.watch(ctx, timeout, func(_ Record, seen talos.Running) bool {
+		errEvent = n.announceWait(ctx, strings.TrimPrefix(verdict.Causes(seen), "; "), deadline)
+		return errEvent != nil
+	})
+	return result, seen, cmp.Or(err, errEvent)
 }
 
 // uncordon removes our cordon, if the node may have one.

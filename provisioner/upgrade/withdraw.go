@@ -151,7 +151,11 @@ func (r Record) isOpen() bool { return r.Node != "" && (r.touched() || r.State =
 
 func (r *Runner) returnToService(ctx context.Context, s Survey, m Machine, result *Result) error {
 	ours := m.Kubernetes != nil && m.Kubernetes.Ours
-	if found := s.reasonsToStayCordoned(m); len(found) > 0 {
+	found := s.reasonsToStayCordoned(m)
+	if len(found) == 0 && ours {
+		found = r.probeCordoned(ctx, m)
+	}
+	if len(found) > 0 {
 		if ours || m.Last.Cordoned {
 			result.Findings = append(result.Findings, found[0].in(r.o.Cluster))
 		}
@@ -190,11 +194,24 @@ func (s Survey) reasonsToStayCordoned(m Machine) []Finding {
 	return append(found, noteUnbooted(planner{}, m, nil)...)
 }
 
-// closeRecord stores that a healthy node is no longer in a turn. A failure stays for as long as the node may run the change.
+// probeCordoned repeats the probes of a node whose turn has not ended. A node that cannot start a pod is Ready all the same.
+func (r *Runner) probeCordoned(ctx context.Context, m Machine) []Finding {
+	if !m.Last.isOpen() || !m.Last.isUnconfirmed(m.Running) {
+		return nil
+	}
+	n := &node{r: r, record: m.Last}
+	n.probes = n.newProbes(ctx)
+	if loss := n.findLoss(ctx, m.Host); loss.err != nil {
+		return []Finding{Find(CodeNotReady, m.Name, "%s", loss.describeLoss())}
+	}
+	return nil
+}
+
+// closeRecord stores that a healthy node is no longer in a turn. The record stays for as long as the node runs an unconfirmed config.
 func (r *Runner) closeRecord(ctx context.Context, m Machine) error {
 	n, last := &node{r: r, record: m.Last}, m.Last
 	over := last.isOpen() && (last.State != Failed || r.run.Withdrawn)
-	if last.State == Failed && last.mayRunConfig() && (r.o.Configs == nil || len(r.o.Configs.Drift(ctx, m.Name, m.Host, m.Running.Version).Keys) > 0) {
+	if last.Config != "" && last.isUnconfirmed(m.Running) && (r.o.Configs == nil || len(r.o.Configs.Drift(ctx, m.Name, m.Host, m.Running.Version).Keys) > 0) {
 		over = false // it is repaired next
 	}
 	switch {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/config/drift"
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/internal/safety/preflight"
@@ -28,6 +29,8 @@ type Talos interface {
 	preflight.Recoverer
 	preflight.Resetter
 	preflight.VolumeResetter
+	rolloutapi.CauseReader
+	rolloutapi.SandboxReader
 
 	BootSettings(ctx context.Context, host string) (talos.BootSettings, error)
 	Reconfigure(ctx context.Context, host string, data []byte, mode talos.ApplyMode, undoAfter time.Duration) error
@@ -59,6 +62,7 @@ type Talos interface {
 type Kubernetes interface {
 	upgrade.Kubernetes
 	upgrade.DrainChecker
+	rolloutapi.PodProber
 	ProbeKubelet(ctx context.Context, node string) error
 	MirrorPods(ctx context.Context, node string) (map[string]string, error)
 	DeleteNode(ctx context.Context, name string) error

@@ -180,11 +180,15 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 		return nil
 	}
 	add := func(r web.Rollout) {
-		for _, o := range r.Findings {
+		// A flag only helps once the other obstacles are gone.
+		flagLength := func(o web.Obstacle) int { return len(acceptingFlags[upgrade.Code(o.Code)]) }
+		for _, o := range slices.SortedStableFunc(slices.Values(r.Findings), func(a, b web.Obstacle) int { return flagLength(a) - flagLength(b) }) {
 			b := web.Blocker{Reason: o.Code, Nodes: o.Nodes, Message: "the " + rollout.Of(r.Kind).Noun + " is blocked: " + o.Text, Hint: o.Hint, Command: f.rolloutCommand(r)}
 			switch upgrade.Code(o.Code) {
 			case upgrade.CodeHeld:
 				b.Hint, b.Command = "wait until the machine may be changed again", f.command("release "+wording.FoldNames(o.Nodes))
+			case upgrade.CodeConfigInvalid:
+				b.Command = "provision inventory validate"
 			case upgrade.CodeConfigUndone:
 				b.Command = rollout.ResumeCommand(f.Cluster)
 			case upgrade.CodeConfigForbidden:

@@ -130,6 +130,11 @@ func (b Book) OwesManifests(n Node, run string) bool {
 	})
 }
 
+// HasBegun reports whether Ledger.Begin was called for a node, and End has not followed.
+func (b Book) HasBegun(n Node, effect machineconfig.Effect) bool {
+	return slices.ContainsFunc(b[Installation(n.Running)], func(e Entry) bool { return e.Effect == effect && e.Was == "" })
+}
+
 // with returns the entries of a node that is about to get some keys. Of a key that changes twice, the first value stays in effect.
 func (b Book) with(n Node, keys []machineconfig.Key, run string) []Entry {
 	entries := slices.DeleteFunc(slices.Clone(b[Installation(n.Running)]), func(e Entry) bool { return e.Run != run && !n.awaits(e) })

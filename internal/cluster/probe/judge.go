@@ -26,6 +26,7 @@ const (
 	reasonAPIServer    = "APIServerNotReady"
 	reasonStaticPod    = "StaticPodNotReady"
 	reasonController   = "ControllerFailing"
+	reasonPressure     = "NodePressure"
 	reasonDiagnostic   = "TalosDiagnostic"
 	reasonRetrying     = "ControllerRetrying"
 	reasonNotReady     = "NodeNotReady"
@@ -58,6 +59,7 @@ var reasons = map[string]struct {
 	reasonNotReady:     {lifecycle.Degraded, "its Node is not Ready", "check `kubectl describe node`, the CNI, and `talosctl logs kubelet`"},
 	reasonStaticPod:    {lifecycle.Degraded, "a static pod is not ready", "check `talosctl get staticpodstatus` on it"},
 	reasonController:   {lifecycle.Degraded, "Talos has not carried out its machine config", ""}, // the finding has the remedy
+	reasonPressure:     {lifecycle.Degraded, "it is short of resources", ""},
 	reasonDiagnostic:   {lifecycle.Degraded, "a check of Talos fails", ""},
 	reasonRetrying:     {lifecycle.HealthUnknown, "a controller of Talos has not retried yet", ""},
 	reasonTalosSilent:  {lifecycle.Degraded, "Talos does not respond, but its Node is Ready", "check the route and the firewall from this host to its port 50000"},

@@ -50,7 +50,7 @@ func (c *cluster) judge() map[string][]verdict.Finding {
 		seen := verdict.Node{Name: n.Name, ControlPlane: voter, Talos: n.vitals.Running, Installed: n.known.InstalledInCluster() || !n.answered.IsZero()}
 		seen.Talos.Reached = n.answers()
 		if object := n.object(); object != nil {
-			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Cordoned: object.Ours && !n.working}
+			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours && !n.working}
 		}
 		o.Nodes = append(o.Nodes, seen)
 	}
@@ -68,7 +68,7 @@ func (c *cluster) isVoter(n *node) bool {
 
 // precedence has the reasons that findings can give, the most telling first.
 var precedence = []string{
-	reasonIncomplete, reasonEtcd, reasonController, reasonStage, reasonAPIServer, reasonStaticPod, reasonDiagnostic, reasonAPIDown, reasonNotReady, reasonRetrying,
+	reasonIncomplete, reasonEtcd, reasonController, reasonStage, reasonAPIServer, reasonStaticPod, reasonDiagnostic, reasonAPIDown, reasonNotReady, reasonPressure, reasonRetrying,
 }
 
 // reasonOf returns "" for a warning.
@@ -83,7 +83,7 @@ func reasonOf(f verdict.Finding) string {
 	}
 	return cmp.Or(map[verdict.Code]string{
 		verdict.Failing: reasonController, verdict.Retrying: reasonRetrying, verdict.Diagnostic: reasonDiagnostic, verdict.APIDown: reasonAPIDown,
-		verdict.NotReady: reasonNotReady, verdict.NotRegistered: reasonNotReady, verdict.NodeUnknown: reasonNotReady,
+		verdict.NotReady: reasonNotReady, verdict.NotRegistered: reasonNotReady, verdict.NodeUnknown: reasonNotReady, verdict.Pressure: reasonPressure,
 	}[f.Code], reasonIncomplete)
 }
 

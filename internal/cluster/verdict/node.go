@@ -3,6 +3,7 @@ package verdict
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -25,6 +26,8 @@ type Object struct {
 	Name      string
 	Addresses []string
 	Ready     bool
+	// Pressure has the pressure conditions that are true.
+	Pressure []string
 	// Cordoned means that it has a cordon of ours.
 	Cordoned bool
 }
@@ -52,7 +55,7 @@ func (n Node) findings(listed, apiDown bool) []Finding {
 	switch {
 	case r.Kubernetes.Unregistered: // its machine config says so
 	case listed:
-		found = append(found, n.Registration()...)
+		found = slices.Concat(found, n.Registration(), n.findPressure())
 	case apiDown:
 		found = append(found, find(APIDown, n.Name, "the Kubernetes API is down, so its Node may not be Ready"))
 	case !r.Kubernetes.Registered:
@@ -146,6 +149,16 @@ func (n Node) Registration() []Finding {
 		return []Finding{find(NotReady, n.Name, "its Node object %s is not Ready", n.Object.Name)}
 	}
 	return nil
+}
+
+func (n Node) findPressure() (found []Finding) {
+	if n.Object == nil {
+		return nil
+	}
+	for _, condition := range n.Object.Pressure {
+		found = append(found, find(Pressure, n.Name, "its Node object %s has the condition %s", n.Object.Name, condition).about(condition))
+	}
+	return found
 }
 
 // Convergence finds what Talos has not carried out on a node, which may be Ready all the same (I21).

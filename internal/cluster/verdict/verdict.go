@@ -35,6 +35,7 @@ const (
 	NotRunning    Code = "not-running"
 	NotRegistered Code = "node-not-registered"
 	NotReady      Code = "node-not-ready"
+	Pressure      Code = "node-pressure"
 	NodeUnknown   Code = "node-unknown"
 	APIDown       Code = "kubernetes-unreachable"
 	Failing       Code = "controller-failing"
@@ -71,6 +72,7 @@ var meanings = map[Code]struct {
 	NotRunning:    {Unhealthy, "check `talosctl get machinestatus`, `talosctl services` and `talosctl get staticpodstatus` on it"},
 	NotRegistered: {Unhealthy, "check `talosctl logs kubelet` on it"},
 	NotReady:      {Unhealthy, "check `kubectl describe node`, the CNI, and `talosctl logs kubelet`"},
+	Pressure:      {Unhealthy, "its kubelet evicts pods and refuses new ones: check `kubectl describe node`, and the eviction thresholds in its machine config"},
 	NodeUnknown:   {Unknown, "check `kubectl get nodes`"},
 	APIDown:       {Unknown, "check the control planes"},
 	Failing:       {Unhealthy, "it may not survive a reboot: fix its machine config, and run `provision config apply --cluster NAME`; `talosctl logs controller-runtime --nodes HOST` has the whole error"},

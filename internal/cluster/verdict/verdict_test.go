@@ -61,6 +61,7 @@ func TestI23UnhealthyUnknownAndWarningsAreToldApart(t *testing.T) {
 		"sound":                     {func(*Observation) {}, Healthy, ""},
 		"a worker is silent":        {func(o *Observation) { o.Nodes[3].Talos = talos.Running{} }, Unhealthy, "n3 unreachable"},
 		"a Node is NotReady":        {func(o *Observation) { o.Nodes[3].Object.Ready, o.Nodes[3].Talos.Ready = false, false }, Unhealthy, "n3 node-not-ready"},
+		"a Node has pressure":       {func(o *Observation) { o.Nodes[3].Object.Pressure = []string{"DiskPressure"} }, Unhealthy, "n3 node-pressure"},
 		"a Node is absent":          {func(o *Observation) { o.Nodes[3].Object = nil }, Unhealthy, "n3 node-not-registered"},
 		"a Node cannot be read":     {func(o *Observation) { o.Listed, o.Nodes[3].Talos.Kubernetes = false, talos.Node{} }, Unknown, "n3 node-unknown"},
 		"only we lack the API":      {func(o *Observation) { o.Listed = false }, Healthy, ""},

@@ -15,12 +15,14 @@ import (
 
 // Talos completes upgrade.Talos.
 type Talos struct {
+	CauseReader
 	ComponentReader
 	ConfigReader
 	EffectsReader
 	EtcdKeeper
 	ManifestReader
 	NetworkProber
+	SandboxReader
 	VIPReader
 }
 
@@ -28,17 +30,20 @@ type Talos struct {
 type Kubernetes struct {
 	KubeletProber
 	MirrorReader
+	PodProber
 }
 
 // AdaptTalos fills in the calls that a client lacks.
 func AdaptTalos(client any) Talos {
 	return Talos{
+		CauseReader:     adapt.Or[CauseReader](client, absent{}),
 		ComponentReader: adapt.Or[ComponentReader](client, absent{}),
 		ConfigReader:    adapt.Or[ConfigReader](client, absent{}),
 		EffectsReader:   adapt.Or[EffectsReader](client, absent{}),
 		EtcdKeeper:      adapt.Or[EtcdKeeper](client, absent{}),
 		ManifestReader:  adapt.Or[ManifestReader](client, absent{}),
 		NetworkProber:   adapt.Or[NetworkProber](client, absent{}),
+		SandboxReader:   adapt.Or[SandboxReader](client, absent{}),
 		VIPReader:       adapt.Or[VIPReader](client, absent{}),
 	}
 }
@@ -48,6 +53,7 @@ func AdaptKubernetes(client any) Kubernetes {
 	return Kubernetes{
 		KubeletProber: adapt.Or[KubeletProber](client, absent{}),
 		MirrorReader:  adapt.Or[MirrorReader](client, absent{}),
+		PodProber:     adapt.Or[PodProber](client, absent{}),
 	}
 }
 
@@ -113,7 +119,7 @@ type ComponentReader interface {
 	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
 }
 
-// absent stands in for the methods that another program's client lacks. Its probes fail, so that a rollout reports them as not verified.
+// absent stands in for the methods that another program's client lacks. A rollout does without its probes.
 type absent struct{}
 
 func (absent) HoldsVIP(context.Context, string) (bool, error)                { return false, nil }

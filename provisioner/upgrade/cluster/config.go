@@ -32,6 +32,8 @@ type Config struct {
 	VerifyTimeout time.Duration `yaml:"verifyTimeout"`
 	// TryTimeout is the try mode timeout, after which a node rolls back its machine config.
 	TryTimeout time.Duration `yaml:"tryTimeout"`
+	// NoProbePod turns off the pod that a rollout starts on each node before and after its change.
+	NoProbePod bool `yaml:"noProbePod"`
 	// CallTimeout is the timeout for one Talos or Kubernetes API call.
 	CallTimeout time.Duration `yaml:"callTimeout"`
 	// Poll is the interval at which a node is polled.

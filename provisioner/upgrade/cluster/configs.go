@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -97,6 +98,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	if err == nil {
 		d.Pending, d.Manifests, err = c.u.effects.of(name, host, c.u.runID, found)
 		d.Manifests = d.Manifests || c.u.asksForManifests()
+		d.ManifestsUnconfirmed = c.u.effects.hasBegunManifests(host, found)
 	}
 	find := func(code upgrade.Code, format string, args ...any) upgrade.Drift {
 		d.Findings = []upgrade.Finding{upgrade.Find(code, name, format, args...)}
@@ -187,8 +189,12 @@ func (u *Upgrade) noteUndone(result upgrade.Result) error {
 // wantedConfig returns an error unless a node's config in a folder is the one of its record.
 func (u *Upgrade) wantedConfig(folder string, n inventory.Node, r upgrade.Record) error {
 	config, _, err := u.source(folder).Read(n)
-	if err == nil && config.Digest() != r.Config {
-		return fmt.Errorf("the inventory now has a different machine config for %s", r.Node)
+	if err != nil || config.Digest() == r.Config {
+		return err
+	}
+	err = fmt.Errorf("the inventory now has a different machine config for %s", r.Node)
+	if values := strings.Fields(r.Values); len(config.AsksFor(values)) < len(values) {
+		return revertedError{err}
 	}
 	return err
 }

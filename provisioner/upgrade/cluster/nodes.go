@@ -104,6 +104,22 @@ func (t talosNodes) Effects(ctx context.Context, host string) (talos.Effects, er
 	return ask(ctx, t, host, clients.Talos.Effects)
 }
 
+func (t talosNodes) SandboxImage(ctx context.Context, host string) (string, error) {
+	return ask(ctx, t, host, clients.Talos.SandboxImage)
+}
+
+func (t talosNodes) FailureCauses(ctx context.Context, host string) ([]string, error) {
+	return ask(ctx, t, host, clients.Talos.FailureCauses)
+}
+
+func (t talosNodes) Redact(ctx context.Context, host, message string) (string, error) {
+	admin, err := t.admin(host)
+	if err != nil {
+		return "", err
+	}
+	return admin.Redact(ctx, host, message)
+}
+
 func (t talosNodes) ProbeRegistries(ctx context.Context, host string, timeout time.Duration) (map[string]error, error) {
 	admin, err := t.admin(host)
 	if err != nil {

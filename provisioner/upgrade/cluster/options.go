@@ -28,7 +28,7 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 	}
 	o := upgrade.Options{
 		Cluster: u.Request.Cluster, Software: u.software, Windows: u.windows(u.Tree), Policy: u.policy, Granted: u.granted, OutsideWindow: u.Request.OutsideWindow, Timeouts: timeouts,
-		Members: u.listMembers, Talos: talosNodes{u}, BMC: nodeBMCs{u}, Store: runStore{u}, Custom: custom,
+		Members: u.listMembers, Talos: talosNodes{u}, BMC: nodeBMCs{u}, Store: runStore{u}, Custom: custom, NoProbePod: u.Config.NoProbePod,
 		Holder: u.Holder, RunID: cmp.Or(u.partOf, lifecycle.NewRunID(time.Now())), Publish: u.Publish, Line: u.logLine, Log: u.Log,
 	}
 	if u.Request.EvictBarePods {

@@ -93,6 +93,11 @@ func (e *effects) of(name, host, run string, found drift.Node) (keys []machineco
 	return keys, book.OwesManifests(n, run) || len(pathsWith(machineconfig.EffectManifests, n.Deferred(found.Keys))) > 0, nil
 }
 
+func (e *effects) hasBegunManifests(host string, found drift.Node) bool {
+	ledger, err := e.ledger()
+	return err == nil && ledger.Book().HasBegun(e.node(host, found), machineconfig.EffectManifests)
+}
+
 // add records what a config leaves pending, before it is sent.
 func (e *effects) add(host, run string, found drift.Node) error {
 	ledger, err := e.ledger()

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -65,11 +66,21 @@ func (u *Upgrade) wanted(_ context.Context, r upgrade.Record) error {
 		return u.wantedConfig(folder, nodes[i], r)
 	}
 	text, schematic := u.versionOf(nodes[i]), rollout.ByVersion(u.kind(), nodes[i].SchematicID, "")
-	if version, err := upgrade.ParseVersion(text); err != nil || version != u.target {
-		return fmt.Errorf("the inventory specifies %s %s for %s, and not %s", u.software, cmp.Or(text, "without a version"), r.Node, u.target)
+	version, err := upgrade.ParseVersion(text)
+	goesBack := err == nil && u.kind().Version == rollout.TalosVersion && version.Compare(r.From) <= 0 && version.Compare(r.Target) <= 0
+	switch {
+	case err != nil || version != u.target:
+		err = fmt.Errorf("the inventory specifies %s %s for %s, and not %s", u.software, cmp.Or(text, "without a version"), r.Node, u.target)
+	case schematic != "" && schematic != r.Schematic:
+		err = fmt.Errorf("the inventory specifies a different schematic for %s", r.Node)
 	}
-	if schematic != "" && schematic != r.Schematic {
-		return fmt.Errorf("the inventory specifies a different schematic for %s", r.Node)
+	if err != nil && goesBack {
+		return revertedError{err}
 	}
-	return nil
+	return err
 }
+
+// revertedError marks a withdrawal that takes the change of a node back.
+type revertedError struct{ error }
+
+func (revertedError) Is(target error) bool { return target == rolloutapi.ErrReverted }

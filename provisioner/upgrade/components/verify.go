@@ -1,12 +1,15 @@
 package components
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -18,10 +21,11 @@ func (c change) Verify(ctx context.Context, w *upgrade.Work) error {
 	if c.r.o.Software == upgrade.SoftwareConfig {
 		verdict = upgrade.VerdictManifests
 	}
+	tell := n.newWaitReporter(w)
 	err := n.retry(ctx, verdict, func(ctx context.Context) error {
 		if err := n.checkComponent(ctx); err != nil {
 			looks = 0
-			return err
+			return cmp.Or(tell(ctx, err), err)
 		}
 		if looks++; looks <= (n.r.o.Timeouts.Stable-1)*looksPerPoll {
 			return errors.New("it has just started")
@@ -37,6 +41,19 @@ func (c change) Verify(ctx context.Context, w *upgrade.Work) error {
 		}
 		return c.r.o.Applied()
 	})
+}
+
+// newWaitReporter returns a function that says what a component is waited for, once that takes longer than a restart.
+func (n node) newWaitReporter(w *upgrade.Work) func(context.Context, error) error {
+	timeout := n.r.o.Timeouts.Verify
+	deadline, toldAt, told := time.Now().Add(timeout), time.Now(), ""
+	return func(ctx context.Context, problem error) error {
+		if problem.Error() == told || time.Since(toldAt) < timeout/10 {
+			return nil
+		}
+		told, toldAt = problem.Error(), time.Now()
+		return w.Step(ctx, "waiting: "+told+guard.Until(deadline))
+	}
 }
 
 // checkComponent returns an error if a component of the current turn does not run as it should.

@@ -1,0 +1,71 @@
+package talos
+
+import (
+	"context"
+	"strconv"
+	"strings"
+)
+
+// FailureCauses returns the last error of the container runtime if that does not work, or else of each static pod that has
+// exited. They are redacted for the active config, so the caller must ask before a rollback (I9).
+func (a Admin) FailureCauses(ctx context.Context, host string) (causes []string, err error) {
+	err = a.call(ctx, host, func(ctx context.Context, c *session) error {
+		redact := redactorFor(ctx, c, "")
+		add := func(source, line string) {
+			if line != "" {
+				causes = append(causes, source+" logs: "+shortenChain(redact.clean(line)))
+			}
+		}
+		containers, errRuntime := listContainers(ctx, c)
+		if errRuntime != nil {
+			log, err := readLog(ctx, c, "cri", logTail)
+			add("the container runtime", findLastLine(log, pluginLine))
+			return err
+		}
+		pods, err := listStaticPods(ctx, c)
+		configured := readConfigTime(ctx, c)
+		for _, pod := range pods {
+			exit := pod.readExit(ctx, c, containers)
+			if exit.at.Before(configured) {
+				continue
+			}
+			add(pod.Metadata.Name, findLastError(exit.log))
+			if pod.Metadata.Name == string(APIServer) && len(causes) > 0 {
+				break // the others exit without it
+			}
+		}
+		return err
+	})
+	return causes, err
+}
+
+// Redact removes the values of the node's active config from a message of Kubernetes about the node, and shortens it.
+func (a Admin) Redact(ctx context.Context, host, message string) (redacted string, err error) {
+	err = a.call(ctx, host, func(ctx context.Context, c *session) error {
+		config, err := readConfig(ctx, c)
+		if err != nil {
+			return callError(ctx, "reading the machine config", host, err)
+		}
+		redacted = shortenChain(newRedactor(config).clean(message))
+		return nil
+	})
+	return redacted, err
+}
+
+// explainCrash improves the event of a crashed service. Talos quotes the last two lines of its log, which are escaped, and often
+// the end of a stack trace or of a usage text. Only then is the log read, because it also has the errors of earlier processes.
+func explainCrash(event string, readLog func() string) string {
+	exit, quote, _ := strings.Cut(event, " (last log ")
+	tail, err := strconv.Unquote(strings.TrimSuffix(quote, ")"))
+	if err != nil {
+		return event
+	}
+	line := findLastError(tail)
+	if line == "" && indentedLine.MatchString(tail) {
+		line = findLastLine(readLog(), fatalLine)
+	}
+	if line == "" {
+		return event
+	}
+	return exit + " (last logged error: " + line + ")"
+}

@@ -1,0 +1,115 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// This file has the probes that ask Kubernetes whether a node starts and keeps pods.
+
+// startProbePod returns errors.ErrUnsupported if the rollout does without the pod.
+func (n *node) startProbePod(ctx context.Context, host string) error {
+	p := n.probes
+	if p.object == "" || n.r.o.NoProbePod {
+		return errors.ErrUnsupported
+	}
+	// An upgrade may bring another image, and a broken node has no sandbox to tell it.
+	image, err := n.r.readSandboxImage(ctx, host)
+	p.image = cmp.Or(image, p.image)
+	switch {
+	case p.image != "":
+		return n.r.runProbePod(ctx, host, rolloutapi.ProbePod{Node: p.object, Image: p.image, Timeout: p.timeout})
+	case p.hasPassed(probePod):
+		return errors.New("its container runtime reports no pod")
+	}
+	return err
+}
+
+func (r *Runner) readSandboxImage(ctx context.Context, host string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
+	defer cancel()
+	return r.talos.SandboxImage(ctx, host)
+}
+
+func (r *Runner) runProbePod(ctx context.Context, host string, pod rolloutapi.ProbePod) error {
+	const looksPerPoll = 10 // a pod starts within seconds
+	pod.Poll = r.o.Timeouts.Poll / looksPerPoll
+	err := r.kubernetes.RunProbePod(ctx, pod)
+	if failed, is := errors.AsType[*rolloutapi.ProbeError](err); is {
+		return errors.New(failed.Problem + r.quoteRedacted(ctx, host, failed.Message))
+	}
+	return err
+}
+
+// planProbePod says in a plan why no pod will verify the change. It creates nothing, so only the run finds every reason.
+func (r *Runner) planProbePod(ctx context.Context, plan Plan) []Finding {
+	if len(plan.tasks) == 0 || len(plan.Blocked()) > 0 || plan.Repairs() || r.o.Software.kind().OneNode || r.o.Software == SoftwareDefrag {
+		return nil
+	}
+	var err error
+	switch first := plan.tasks[0].Record; {
+	case r.o.NoDrain:
+		err = errors.New("--no-drain does not use the Kubernetes API")
+	case r.o.NoProbePod:
+		err = errors.New("upgrade.noProbePod is set")
+	default:
+		pod := rolloutapi.ProbePod{Node: cmp.Or(first.KubernetesName, "any"), Timeout: r.o.Timeouts.Call, DryRun: true}
+		if pod.Image, err = r.readSandboxImage(ctx, first.Host); err == nil {
+			err = r.runProbePod(ctx, first.Host, pod)
+		}
+	}
+	if err == nil || errors.Is(err, errors.ErrUnsupported) {
+		return nil
+	}
+	f := Find(CodeNotVerified, "", "it is not verified that the nodes still start pods: %v", err)
+	f.Hint = "check that yourself after the first node"
+	return []Finding{f}
+}
+
+func (n *node) readNodeStatus(ctx context.Context) (rolloutapi.NodeStatus, error) {
+	if n.probes == nil || n.probes.object == "" {
+		return rolloutapi.NodeStatus{}, errors.ErrUnsupported
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
+	defer cancel()
+	return n.r.kubernetes.NodeStatus(ctx, n.probes.object)
+}
+
+func (n *node) checkEvictions(ctx context.Context) error {
+	status, err := n.readNodeStatus(ctx)
+	if err != nil {
+		return err
+	}
+	return n.findEvictions(status)
+}
+
+// findEvictions returns an error if the node is under pressure, or has evicted pods since its change.
+func (n *node) findEvictions(now rolloutapi.NodeStatus) error {
+	if len(now.Pressure) > 0 {
+		return fmt.Errorf("its Node has the condition %s, so an eviction threshold is met", strings.Join(now.Pressure, " and "))
+	}
+	if n.probes.before == nil || n.record.Disruption == DisruptionReboot { // a shutdown rejects pods too
+		return nil
+	}
+	if evicted := namesExcept(now.Evicted, n.probes.before.Evicted); len(evicted) > 0 {
+		return fmt.Errorf("its kubelet has evicted %s, such as %s", english.Plural(len(evicted), "pod", "pods"), evicted[0])
+	}
+	return nil
+}
+
+// hasRebootedWithoutAPI reports whether Kubernetes has seen a new boot of a node whose Talos API does not respond.
+func (n *node) hasRebootedWithoutAPI(ctx context.Context, seen talos.Running) bool {
+	if seen.Reached || n.probes == nil || n.probes.before == nil {
+		return false
+	}
+	now, err := n.readNodeStatus(ctx)
+	return err == nil && now.NotReady == "" && now.BootID != n.probes.before.BootID
+}

@@ -1,0 +1,162 @@
+package upgrade_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+func (k observedKube) RunProbePod(ctx context.Context, p rolloutapi.ProbePod) error {
+	if k.has("pod", p.Node) {
+		return &rolloutapi.ProbeError{Problem: "no sandbox", Message: "pull hunter2"}
+	}
+	return k.kube.RunProbePod(ctx, p)
+}
+
+func (k observedKube) NodeStatus(ctx context.Context, node string) (rolloutapi.NodeStatus, error) {
+	status, err := k.kube.NodeStatus(ctx, node)
+	k.with(func() { status.BootID = strconv.Itoa(k.box(node).boot) })
+	if k.has("pressure", node) {
+		status.Pressure = []string{"DiskPressure"}
+	}
+	if k.has("eviction", node) {
+		status.Evicted = []string{"default/web (OutOfcpu)"}
+	}
+	if k.has("lease", node) {
+		status.LeaseRenewed = time.Unix(1, 0)
+	}
+	return status, err
+}
+
+func (k observedKube) has(fault, node string) (has bool) {
+	k.with(func() {
+		b := k.box(node)
+		has = b != nil && k.x.fails(fault, k.x.moment(b))
+	})
+	return has
+}
+
+func TestOnlyEvidenceShortensAProbationAndNeverThatOfTheFirstNodeOfARole(t *testing.T) {
+	t.Parallel()
+	all := []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
+	for missing, want := range map[string][]string{"nothing": {"cp-2", "w-1"}, "lease": all, "pod": all, "setting": all} {
+		synctest.Test(t, func(t *testing.T) {
+			x, o := quickChange(t, 2)
+			o.NoProbePod = missing == "setting"
+			x.fails = func(probe string, _ moment) bool { return probe == missing }
+			var full []string
+			noteTry := x.onRecord
+			x.onRecord = func(r upgrade.Record) {
+				noteTry(r)
+				if r.State == upgrade.Uncordoned && time.Since(x.tried[r.Node]) >= time.Minute {
+					full = append(full, r.Node)
+				}
+			}
+			plan, _, err := applyPlan(x.world, o)
+			x.wantKept(err)
+			if slices.Sort(full); !slices.Equal(full, want) {
+				t.Errorf("without %s, %v have had the full probation", missing, full)
+			}
+			if noted := findingOf(plan, upgrade.CodeNotVerified).Code != ""; noted != (missing == "pod" || o.NoProbePod) {
+				t.Errorf("without %s, the plan has %v", missing, plan.All())
+			}
+		})
+	}
+}
+
+func TestI21ANodeThatStartsNoPodAfterItsRebootStaysCordoned(t *testing.T) {
+	t.Parallel()
+	for _, k := range rolloutKinds {
+		if !slices.Contains([]upgrade.Software{upgrade.SoftwareTalos, upgrade.SoftwareReboot, upgrade.SoftwareConfig}, k.software) {
+			continue
+		}
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 2, "v1.13.4")
+			o := w.options("v1.13.9")
+			x, broken := observe(w, &o), true
+			x.wanted.late = "new"
+			x.fails = func(probe string, at moment) bool { return probe == "pod" && at.boot > 0 && broken }
+			for _, o.Continue = range []bool{false, true} {
+				_, err := w.carryOut(func() (*upgrade.Runner, error) { return k.runner(w, o) })
+				if !errors.Is(err, upgrade.ErrFailed) || !w.boxes["w-1"].k.Unschedulable || w.boxes["w-2"].boot > 0 || w.said("hunter2") {
+					t.Fatalf("%s, continued %t: %v", k.name, o.Continue, err)
+				}
+			}
+			abandon(w, o)
+			for _, broken = range []bool{true, false} {
+				runner, err := k.runner(w, o)
+				if err == nil {
+					_, err = runner.Uncordon(t.Context(), true)
+				}
+				if err != nil || w.boxes["w-1"].k.Unschedulable != broken {
+					t.Errorf("%s, still broken %t: the cleanup ended with %v", k.name, broken, err)
+				}
+			}
+		})
+	}
+}
+
+func TestI21AKubernetesUpgradeStopsAtANodeThatStartsNoPod(t *testing.T) {
+	t.Parallel()
+	k := rolloutKinds[slices.IndexFunc(rolloutKinds, func(k kind) bool { return k.software == upgrade.SoftwareKubernetes })]
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 2, "v1.13.4")
+		o := w.options("v1.13.4")
+		observe(w, &o).fails = func(probe string, at moment) bool { return probe == "pod" && at.Name == "w-1" && k.done(at.box) }
+		_, err := w.carryOut(func() (*upgrade.Runner, error) { return k.runner(w, o) })
+		if w.records["w-1"].Verdict != upgrade.VerdictNotReady || k.done(w.boxes["w-2"]) {
+			t.Errorf("the run ended with %v", err)
+		}
+	})
+}
+
+func TestI21AKubeletThatIsNotThatOfTheConfigFailsTheTrial(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		x, o := quickChange(t, 1)
+		x.report = func(_ *box, trying bool, _ time.Duration) (e talos.Effects) {
+			if trying {
+				e.StaleKubelet = "no node IP"
+			}
+			return e
+		}
+		result, err := x.run(o)
+		x.wantUndone(result, err, "no node IP")
+	})
+}
+
+func TestAWaitSaysThatOnlyTheTalosAPIIsMissingAfterAReboot(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		x, o := quickChange(t, 1)
+		x.wanted = modelConfig{late: "proxy"}
+		x.reports = func(at moment, r *talos.Running) { r.Reached = !at.changed }
+		if _, err := x.run(o); !errors.Is(err, upgrade.ErrFailed) || !x.said("its Talos API does not respond") {
+			t.Errorf("the run ended with %v after %+v", err, x.events)
+		}
+	})
+}
+
+func TestARollbackSaysWhetherASilentNodeStillReachesKubernetes(t *testing.T) {
+	t.Parallel()
+	for _, renews := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			x, o := quickChange(t, 1)
+			x.wanted.live = cutOff
+			x.fails = func(probe string, _ moment) bool { return probe == "lease" && !renews }
+			result, err := x.run(o)
+			if x.wantUndone(result, err, ""); strings.Contains(err.Error(), "50000") != renews {
+				t.Errorf("Lease renewed %t: %v", renews, err)
+			}
+		})
+	}
+}
