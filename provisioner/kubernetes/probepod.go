@@ -55,7 +55,7 @@ func newProbeJob(p rolloutapi.ProbePod) *batchv1.Job {
 		Spec: batchv1.JobSpec{
 			BackoffLimit:            new(int32(0)),
 			ActiveDeadlineSeconds:   new(int64(2*p.Timeout/time.Second) + 1),
-			TTLSecondsAfterFinished: new(int32(p.Timeout / time.Second)), // a failed pod must stay until it has been read
+			TTLSecondsAfterFinished: new(int32(30)), // a failed pod must stay until it has been read
 			Template:                corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: newProbePodSpec(p)},
 		},
 	}

@@ -41,17 +41,17 @@ func (n *node) probation(ctx context.Context, host string) error {
 		d := n.observeTrial(ctx, host)
 		problem, final := cmp.Or(d.crash, d.problem), d.crash != ""
 		served := time.Since(since) >= needed
-		if !served {
-			n.probes.failingSince = time.Time{}
-		}
 		if problem != "" {
 			since, passed = time.Now(), false
-		} else if (served || n.trial.mayEndEarly && n.trial.renewed) && !passed && time.Now().Before(deadline) {
+		} else if (served || n.trial.hasEvidence) && !passed && time.Now().Before(deadline) {
 			var err error
 			if problem, final, err = n.lastChecks(ctx, host, d, deadline); err != nil {
 				return err
 			}
-			passed, final = problem == "", final && served // an early attempt can only confirm
+			passed = problem == ""
+			if !served { // an early attempt can only confirm
+				final, n.probes.failingSince = false, time.Time{}
+			}
 		}
 		last = cmp.Or(problem, last) // the timer may have cured it just now
 		late := !time.Now().Before(deadline)
@@ -86,7 +86,7 @@ func (n *node) observeTrial(ctx context.Context, host string) diagnosis {
 	} else {
 		t.lease = time.Time{}
 	}
-	t.renewed = settled && status.LeaseRenewed.After(t.lease)
+	t.hasEvidence = t.mayEndEarly && settled && status.LeaseRenewed.After(t.lease)
 	return d
 }
 

@@ -38,9 +38,10 @@ type trial struct {
 	serving string
 	// mayEndEarly is true if evidence can replace the rest of the probation.
 	mayEndEarly bool
-	// lease is the renewal of the Node's Lease that was seen when the node had settled. renewed is true after a further one.
-	lease   time.Time
-	renewed bool
+	// lease is the renewal of the Node's Lease that was seen when the node had settled.
+	lease time.Time
+	// hasEvidence is true if the probation may end early, and the Lease has been renewed again.
+	hasEvidence bool
 	// silentLease is the renewal that was seen when its Talos API stopped responding.
 	silentLease time.Time
 }
