@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/internal/cli"
@@ -264,6 +266,10 @@ func TestACommandThatDetachesFromASilentDaemonDoesNotPromiseThatItsJobContinues(
 	s.daemon.until("the hook", s.hookWaits)
 	s.daemon.until("the command to follow its job", func() bool { return out.String() != "" })
 	s.daemon.signal(syscall.SIGSTOP)
+	// On a busy machine, its threads may still answer a call before the signal has stopped them all.
+	if err := unix.Waitid(unix.P_PID, s.daemon.cmd.Process.Pid, new(unix.Siginfo), unix.WSTOPPED, nil); err != nil {
+		t.Fatal(err)
+	}
 	cancel()
 	status := <-ended
 	s.daemon.signal(syscall.SIGCONT)
