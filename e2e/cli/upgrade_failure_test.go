@@ -74,7 +74,7 @@ func TestUpgradeTouchesNothingWhenAnInstallerCannotBePulled(t *testing.T) {
 	t.Parallel()
 	s := faulty(t, func(m *fleet.Machine) { m.Faults.PullFails = true })
 	r, events := s.run("--single-node")
-	r.says(t, exitFailed, "an installer image cannot be pulled", "node-02")
+	r.says(t, exitFailed, "image cannot be pulled", "node-02")
 	if len(events) != 1 || events[0].Node != "" || !strings.Contains(events[0].Message, ":"+after+" on node-[01-02]") {
 		t.Errorf("want only the event of the pull: %+v", events)
 	}
@@ -85,7 +85,7 @@ func TestUpgradeTouchesNothingWhenAnInstallerCannotBePulled(t *testing.T) {
 	s.command("--abandon").says(t, exitUsage, "no unfinished rollout")
 	startDaemon(t, s.Fleet)
 	r, _ = s.run("--single-node")
-	r.says(t, exitRefused, "an installer image cannot be pulled", "node-02")
+	r.says(t, exitRefused, "image cannot be pulled", "node-02")
 }
 
 // Another machine may answer at the address of a node. It is not touched (I5).

@@ -42,7 +42,7 @@ func TestARevertAloneMakesTheDaemonRepairRealTalos(t *testing.T) {
 			l.WriteFile(patch, bad.patch)
 			enter(l, "provision reload && until provision events | grep '"+bad.waits+"'; do sleep 5; done")
 			enter(l, "rm "+patch+" && provision reload")
-			enter(l, "until provision status --cluster prod -o json | grep '\"status\": \"Ready\"'; do sleep 10; done; provision cluster health prod")
+			enter(l, "until provision status --cluster prod | grep 'prod is Ready'; do sleep 10; done; provision cluster health prod")
 			wantOutput(t, l, "provision events", 0, bad.cause)
 			if nodesOf(t, l, c)[c.Nodes[1].Name].Spec.Unschedulable {
 				t.Fatal("the worker is still cordoned")

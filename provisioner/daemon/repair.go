@@ -3,7 +3,10 @@ package daemon
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -32,8 +35,14 @@ func (o *rolloutOp) isCorrected() bool {
 	g := o.d.newestGeneration()
 	defer g.Pin()()
 	run, err := o.d.lastRun(o.plan.Cluster)
-	if err != nil || !run.Follows || o.request.Config && g.ID == o.generation && o.plan.Withdrawn == "" { // an exec: patch may print anything
+	// An exec: patch may print anything, so another config alone proves no correction. The ID of a folder leaves out its patches.
+	edited := g.ID != o.generation || o.plan.Withdrawn != "" || slices.ContainsFunc(o.result.Nodes, wasEndedByRevert)
+	if err != nil || !run.Follows || o.request.Config && !edited {
 		return false
 	}
 	return o.d.hasWithdrawn(g, o.plan.Cluster, stoppedPlan(o.plan).narrowToFailed(o.result.Nodes), true) || o.d.isWithdrawnRun(g, run)
+}
+
+func wasEndedByRevert(r upgrade.Record) bool {
+	return strings.HasPrefix(r.Error, rolloutapi.ErrReverted.Error())
 }

@@ -13,7 +13,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
@@ -62,6 +61,9 @@ func newProbeJob(p rolloutapi.ProbePod) *batchv1.Job {
 }
 
 // newProbePodSpec passes the restricted Pod Security level. It has an affinity, because a nodeName would bypass the scheduler.
+//
+// It has no requests, so that it fits on a busy node, and is not deleted by force. Otherwise kubelet 1.33 may take the deletion
+// for a resize, on which it panics without cgroupsPerQOS (doPodResizeAction in pkg/kubelet/kuberuntime).
 func newProbePodSpec(p rolloutapi.ProbePod) corev1.PodSpec {
 	const pauseUser = 65535
 	onNode := corev1.NodeSelectorTerm{
@@ -73,14 +75,11 @@ func newProbePodSpec(p rolloutapi.ProbePod) corev1.PodSpec {
 		}},
 		Tolerations:                   []corev1.Toleration{{Operator: corev1.TolerationOpExists}}, // the node may be cordoned or dedicated
 		RestartPolicy:                 corev1.RestartPolicyNever,
-		TerminationGracePeriodSeconds: new(int64(0)),
+		TerminationGracePeriodSeconds: new(int64(1)),
 		AutomountServiceAccountToken:  new(false),
 		EnableServiceLinks:            new(false),
 		Containers: []corev1.Container{{
 			Name: "pause", Image: p.Image, ImagePullPolicy: corev1.PullAlways,
-			Resources: corev1.ResourceRequirements{
-				Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("1Mi")},
-			},
 			SecurityContext: &corev1.SecurityContext{
 				RunAsNonRoot: new(true), RunAsUser: new(int64(pauseUser)), AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
 				Capabilities:   &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},

@@ -142,7 +142,7 @@ func probeError(ctx context.Context, c *session, err error) error {
 	if ctx.Err() != nil {
 		return errPullTimeout
 	}
-	return errors.New(condense(redactorFor(ctx, c, "").clean(err.Error())))
+	return errors.New(shortenChain(redactorFor(ctx, c, "").clean(err.Error())))
 }
 
 // ProbeResolver returns nil if a name server answers the node. The only call that resolves a name and returns at once is the

@@ -122,14 +122,13 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 
 // summarizeFailure leaves the quoted logs to the result of the node.
 func summarizeFailure(err error) string {
+	const mostWords = 20
 	problem, unhealthy := strings.CutPrefix(err.Error(), errUnhealthy.Error()+": ")
-	if end := strings.IndexAny(problem, ":;"); unhealthy && end > 0 && len(problem) > longestSummary {
-		return problem[:end]
+	if words := strings.Fields(problem); unhealthy && len(words) > mostWords {
+		return strings.Join(words[:mostWords], " ") + " …"
 	}
 	return problem
 }
-
-const longestSummary = 120
 
 // undone returns when the timer of the trial has certainly run out. The records of released versions lack its end.
 func (n *node) undone() time.Time {

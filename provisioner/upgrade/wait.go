@@ -63,6 +63,6 @@ func (n *node) awaitUnlessReverted(ctx context.Context, wait func(context.Contex
 	if err == nil || ctx.Err() != nil || waiting.Err() == nil || lifecycle.IsStoreError(err) {
 		return err
 	}
-	text := strings.TrimSuffix("the inventory took the change back before it was confirmed: "+n.problem, ": ")
+	text := strings.TrimSuffix(rolloutapi.ErrReverted.Error()+": "+n.problem, ": ")
 	return &failure{verdict: VerdictNotReady, err: errors.New(text), hint: resumeHint + " ends the rollout, unless the daemon has done so"}
 }

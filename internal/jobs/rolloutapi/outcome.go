@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// ErrReverted is wrapped by the error of upgrade.Options.Wanted if the inventory has taken back what a node got.
-var ErrReverted = errors.New("the change was reverted or corrected")
+// ErrReverted is wrapped by the error of upgrade.Options.Wanted if the inventory has taken back what a node got. The error
+// in the record of a node begins with it if that has ended a wait.
+var ErrReverted = errors.New("the inventory took the change back before it was confirmed")
 
 // SandboxReader is a Talos that tells which image a node needs for every pod.
 type SandboxReader interface {
