@@ -16,8 +16,6 @@ import (
 	"syscall"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/internal/cli"
@@ -267,7 +265,7 @@ func TestACommandThatDetachesFromASilentDaemonDoesNotPromiseThatItsJobContinues(
 	s.daemon.until("the command to follow its job", func() bool { return out.String() != "" })
 	s.daemon.signal(syscall.SIGSTOP)
 	// On a busy machine, its threads may still answer a call before the signal has stopped them all.
-	if err := unix.Waitid(unix.P_PID, s.daemon.cmd.Process.Pid, new(unix.Siginfo), unix.WSTOPPED, nil); err != nil {
+	if _, err := syscall.Wait4(s.daemon.cmd.Process.Pid, nil, syscall.WUNTRACED, nil); err != nil {
 		t.Fatal(err)
 	}
 	cancel()
