@@ -48,7 +48,7 @@ func TestARevertAloneMakesTheDaemonRepairRealTalos(t *testing.T) {
 				t.Fatal("the worker is still cordoned")
 			}
 		}
-		if ended := shell(l, "provision events | grep -c 'Failed.*took the change back'"); ended != "3" {
+		if ended := shell(l, "provision events | grep -c 'node-0. *Failed.*took the change back'"); ended != "3" {
 			t.Errorf("%s of the waits have ended before their timeout", ended)
 		}
 	})

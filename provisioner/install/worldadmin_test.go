@@ -260,3 +260,9 @@ func (a worldAdmin) Hardware(ctx context.Context, host string) (canonical.Hardwa
 func (a worldAdmin) Effects(ctx context.Context, host string) (talos.Effects, error) {
 	return read(ctx, a, host, func(*machine, *cluster) talos.Effects { return talos.Effects{} })
 }
+
+// The probes of a rollout always pass here. The model of package upgrade has nodes that fail them.
+
+func (worldAdmin) ProbeResolver(context.Context, string, time.Duration) error { return nil }
+func (worldAdmin) SandboxImage(context.Context, string) (string, error)       { return "pause", nil }
+func (worldAdmin) FailureCauses(context.Context, string) ([]string, error)    { return nil, nil }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -150,7 +150,7 @@ func (kubernetes) CheckDrains(context.Context) (all, unevictable map[string][]st
 	return map[string][]string{}, nil, nil
 }
 
-func (kubernetes) RunProbePod(context.Context, rolloutapi.ProbePod) error { return nil }
-func (kubernetes) NodeStatus(context.Context, string) (rolloutapi.NodeStatus, error) {
-	return rolloutapi.NodeStatus{}, nil
+func (kubernetes) RunProbePod(context.Context, podprobe.Pod) error { return nil }
+func (kubernetes) NodeStatus(context.Context, string) (podprobe.NodeStatus, error) {
+	return podprobe.NodeStatus{}, nil
 }

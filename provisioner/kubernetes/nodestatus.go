@@ -9,17 +9,17 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
 )
 
 // NodeStatus reads the conditions, the failed pods and the Lease of a node.
-func (u Upgrader) NodeStatus(ctx context.Context, node string) (rolloutapi.NodeStatus, error) {
+func (u Upgrader) NodeStatus(ctx context.Context, node string) (podprobe.NodeStatus, error) {
 	c := u.Cluster
 	object, err := nodes.get(ctx, c, "", node)
 	if err != nil {
-		return rolloutapi.NodeStatus{}, c.publicFailure(ctx, "read the Node object "+node, err)
+		return podprobe.NodeStatus{}, c.publicFailure(ctx, "read the Node object "+node, err)
 	}
-	status := rolloutapi.NodeStatus{BootID: object.Status.NodeInfo.BootID, Pressure: listPressure(object)}
+	status := podprobe.NodeStatus{BootID: object.Status.NodeInfo.BootID, Pressure: listPressure(object)}
 	for _, condition := range object.Status.Conditions {
 		if condition.Type == corev1.NodeReady && condition.Status != corev1.ConditionTrue {
 			status.NotReady = cmp.Or(condition.Message, condition.Reason)

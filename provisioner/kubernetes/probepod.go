@@ -16,7 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 
 // RunProbePod lets the cluster start a pod on a node, and removes it again. The pod belongs to a Job, so that it never
 // blocks a drain, and Kubernetes removes it if this process is killed.
-func (u Upgrader) RunProbePod(ctx context.Context, p rolloutapi.ProbePod) error {
+func (u Upgrader) RunProbePod(ctx context.Context, p podprobe.Pod) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	c, object := u.Cluster, newProbeJob(p)
@@ -46,7 +46,7 @@ func (u Upgrader) RunProbePod(ctx context.Context, p rolloutapi.ProbePod) error 
 	return c.awaitProbePod(ctx, object.Name, p.Poll)
 }
 
-func newProbeJob(p rolloutapi.ProbePod) *batchv1.Job {
+func newProbeJob(p podprobe.Pod) *batchv1.Job {
 	labels := map[string]string{labelName: probeName}
 	return &batchv1.Job{
 		TypeMeta:   metav1.TypeMeta{APIVersion: batchv1.SchemeGroupVersion.String(), Kind: "Job"},
@@ -64,7 +64,7 @@ func newProbeJob(p rolloutapi.ProbePod) *batchv1.Job {
 //
 // It has no requests, so that it fits on a busy node, and is not deleted by force. Otherwise kubelet 1.33 may take the deletion
 // for a resize, on which it panics without cgroupsPerQOS (doPodResizeAction in pkg/kubelet/kuberuntime).
-func newProbePodSpec(p rolloutapi.ProbePod) corev1.PodSpec {
+func newProbePodSpec(p podprobe.Pod) corev1.PodSpec {
 	const pauseUser = 65535
 	onNode := corev1.NodeSelectorTerm{
 		MatchFields: []corev1.NodeSelectorRequirement{{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpIn, Values: []string{p.Node}}},
@@ -104,18 +104,18 @@ func describeCreation(err error) error {
 	case err == nil:
 		return nil
 	case errors.As(err, new(*apierrors.StatusError)):
-		return &rolloutapi.ProbeError{Problem: "the API server refuses the probe pod", Message: err.Error()}
+		return &podprobe.Error{Problem: "the API server refuses the probe pod", Message: err.Error()}
 	}
-	return &rolloutapi.ProbeError{Problem: "the API server does not respond", Message: err.Error()}
+	return &podprobe.Error{Problem: "the API server does not respond", Message: err.Error()}
 }
 
 // awaitProbePod returns at the first failure, because a new pod tries again sooner than the kubelet's backoff.
 func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Duration) error {
-	last := &rolloutapi.ProbeError{Problem: "the controller manager has not created the probe pod"}
+	last := &podprobe.Error{Problem: "the controller manager has not created the probe pod"}
 	err := wait.PollUntilContextCancel(ctx, poll, true, func(ctx context.Context) (bool, error) {
 		found, err := pods.listIn(ctx, c, probeNamespace, metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + job})
 		if err != nil && ctx.Err() == nil {
-			last = &rolloutapi.ProbeError{Problem: "the probe pod cannot be read", Message: err.Error()}
+			last = &podprobe.Error{Problem: "the probe pod cannot be read", Message: err.Error()}
 		}
 		if len(found) == 0 {
 			return false, nil
@@ -136,9 +136,9 @@ func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Durat
 }
 
 // describeProbePod has a Message if Kubernetes has reported a failure.
-func (c *Cluster) describeProbePod(ctx context.Context, pod *corev1.Pod) *rolloutapi.ProbeError {
+func (c *Cluster) describeProbePod(ctx context.Context, pod *corev1.Pod) *podprobe.Error {
 	if pod.Spec.NodeName == "" {
-		problem := &rolloutapi.ProbeError{Problem: "default-scheduler has not scheduled the probe pod"}
+		problem := &podprobe.Error{Problem: "default-scheduler has not scheduled the probe pod"}
 		for _, condition := range pod.Status.Conditions {
 			if condition.Reason == corev1.PodReasonUnschedulable {
 				problem.Message = condition.Message
@@ -158,7 +158,7 @@ func (c *Cluster) describeProbePod(ctx context.Context, pod *corev1.Pod) *rollou
 	if message == "" {
 		message = c.readSandboxFailure(ctx, pod)
 	}
-	return &rolloutapi.ProbeError{Problem: "the kubelet has not started the probe pod", Message: message}
+	return &podprobe.Error{Problem: "the kubelet has not started the probe pod", Message: message}
 }
 
 // readSandboxFailure asks the events, because the status of a pod without a sandbox only says ContainerCreating.

@@ -190,12 +190,12 @@ func (h *history) revertFailure() {
 	h.pause(time.Hour)
 }
 
-// discardUnbooted follows the remedy for a withdrawn rollout that cannot end: `talosctl rollback`.
+// discardUnbooted follows the remedy for an installation that blocks a rollout: `talosctl rollback`.
 func (h *history) discardUnbooted() {
 	for _, e := range h.told() {
 		h.with(func() {
 			for _, b := range h.boxes {
-				if h.unfinished() && !h.will.active && b.staged != "" && strings.Contains(e.Error, "talosctl rollback --endpoints "+b.Host+" ") {
+				if !h.will.active && b.staged != "" && strings.Contains(e.Message+e.Error, "talosctl rollback --endpoints "+b.Host+" ") {
 					b.staged, b.stagedS, b.installs = "", "", 0
 					b.boot++
 				}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/clients"
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/testutil/adapttest"
 	"github.com/talos-provision/provision/inventory"
@@ -114,13 +115,13 @@ func (w *world) Redact(_ context.Context, host, message string) (string, error) 
 	return strings.ReplaceAll(message, "hunter2", "[hidden]"), w.reachable(host)
 }
 
-func (kube) RunProbePod(ctx context.Context, p rolloutapi.ProbePod) error {
+func (kube) RunProbePod(ctx context.Context, p podprobe.Pod) error {
 	if p.DryRun {
 		return nil
 	}
 	return clock.Sleep(ctx, podStart)
 }
 
-func (kube) NodeStatus(context.Context, string) (rolloutapi.NodeStatus, error) {
-	return rolloutapi.NodeStatus{LeaseRenewed: time.Now().Truncate(leaseInterval)}, nil
+func (kube) NodeStatus(context.Context, string) (podprobe.NodeStatus, error) {
+	return podprobe.NodeStatus{LeaseRenewed: time.Now().Truncate(leaseInterval)}, nil
 }

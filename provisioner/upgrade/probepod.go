@@ -9,7 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -26,7 +26,7 @@ func (n *node) startProbePod(ctx context.Context, host string) error {
 	p.image = cmp.Or(image, p.image)
 	switch {
 	case p.image != "":
-		return n.r.runProbePod(ctx, host, rolloutapi.ProbePod{Node: p.object, Image: p.image, Timeout: p.timeout})
+		return n.r.runProbePod(ctx, host, podprobe.Pod{Node: p.object, Image: p.image, Timeout: p.timeout})
 	case p.hasPassed(probePod):
 		return errors.New("its container runtime reports no pod")
 	}
@@ -39,11 +39,11 @@ func (r *Runner) readSandboxImage(ctx context.Context, host string) (string, err
 	return r.talos.SandboxImage(ctx, host)
 }
 
-func (r *Runner) runProbePod(ctx context.Context, host string, pod rolloutapi.ProbePod) error {
+func (r *Runner) runProbePod(ctx context.Context, host string, pod podprobe.Pod) error {
 	const looksPerPoll = 10 // a pod starts within seconds
 	pod.Poll = r.o.Timeouts.Poll / looksPerPoll
 	err := r.kubernetes.RunProbePod(ctx, pod)
-	if failed, is := errors.AsType[*rolloutapi.ProbeError](err); is {
+	if failed, is := errors.AsType[*podprobe.Error](err); is {
 		return errors.New(failed.Problem + r.quoteRedacted(ctx, host, failed.Message))
 	}
 	return err
@@ -61,7 +61,7 @@ func (r *Runner) planProbePod(ctx context.Context, plan Plan) []Finding {
 	case r.o.NoProbePod:
 		err = errors.New("upgrade.noProbePod is set")
 	default:
-		pod := rolloutapi.ProbePod{Node: cmp.Or(first.KubernetesName, "any"), Timeout: r.o.Timeouts.Call, DryRun: true}
+		pod := podprobe.Pod{Node: cmp.Or(first.KubernetesName, "any"), Timeout: r.o.Timeouts.Call, DryRun: true}
 		if pod.Image, err = r.readSandboxImage(ctx, first.Host); err == nil {
 			err = r.runProbePod(ctx, first.Host, pod)
 		}
@@ -74,9 +74,9 @@ func (r *Runner) planProbePod(ctx context.Context, plan Plan) []Finding {
 	return []Finding{f}
 }
 
-func (n *node) readNodeStatus(ctx context.Context) (rolloutapi.NodeStatus, error) {
+func (n *node) readNodeStatus(ctx context.Context) (podprobe.NodeStatus, error) {
 	if n.probes == nil || n.probes.object == "" {
-		return rolloutapi.NodeStatus{}, errors.ErrUnsupported
+		return podprobe.NodeStatus{}, errors.ErrUnsupported
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
 	defer cancel()
@@ -92,7 +92,7 @@ func (n *node) checkEvictions(ctx context.Context) error {
 }
 
 // findEvictions returns an error if the node is under pressure, or has evicted pods since its change.
-func (n *node) findEvictions(now rolloutapi.NodeStatus) error {
+func (n *node) findEvictions(now podprobe.NodeStatus) error {
 	if len(now.Pressure) > 0 {
 		return fmt.Errorf("its Node has the condition %s, so an eviction threshold is met", strings.Join(now.Pressure, " and "))
 	}

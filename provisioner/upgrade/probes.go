@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -41,7 +41,7 @@ type probes struct {
 	// object is the name of the Node object, and image the last known sandbox image.
 	object, image string
 	// before is nil if an earlier process has made the change.
-	before       *rolloutapi.NodeStatus
+	before       *podprobe.NodeStatus
 	failingSince time.Time
 }
 

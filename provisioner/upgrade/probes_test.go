@@ -10,19 +10,19 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-func (k observedKube) RunProbePod(ctx context.Context, p rolloutapi.ProbePod) error {
+func (k observedKube) RunProbePod(ctx context.Context, p podprobe.Pod) error {
 	if k.has("pod", p.Node) {
-		return &rolloutapi.ProbeError{Problem: "no sandbox", Message: "pull hunter2"}
+		return &podprobe.Error{Problem: "no sandbox", Message: "pull hunter2"}
 	}
 	return k.kube.RunProbePod(ctx, p)
 }
 
-func (k observedKube) NodeStatus(ctx context.Context, node string) (rolloutapi.NodeStatus, error) {
+func (k observedKube) NodeStatus(ctx context.Context, node string) (podprobe.NodeStatus, error) {
 	status, err := k.kube.NodeStatus(ctx, node)
 	k.with(func() { status.BootID = strconv.Itoa(k.box(node).boot) })
 	if k.has("pressure", node) {

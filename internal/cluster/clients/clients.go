@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/internal/config/drift"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/internal/safety/preflight"
@@ -29,8 +29,6 @@ type Talos interface {
 	preflight.Recoverer
 	preflight.Resetter
 	preflight.VolumeResetter
-	rolloutapi.CauseReader
-	rolloutapi.SandboxReader
 
 	BootSettings(ctx context.Context, host string) (talos.BootSettings, error)
 	Reconfigure(ctx context.Context, host string, data []byte, mode talos.ApplyMode, undoAfter time.Duration) error
@@ -38,6 +36,9 @@ type Talos interface {
 	HasFile(ctx context.Context, host, path string) (bool, error)
 	ProbeRegistries(ctx context.Context, host string, timeout time.Duration) (map[string]error, error)
 	ProbeResolver(ctx context.Context, host string, timeout time.Duration) error
+	SandboxImage(ctx context.Context, host string) (string, error)
+	FailureCauses(ctx context.Context, host string) ([]string, error)
+	Redact(ctx context.Context, host, message string) (string, error)
 	VIPs(ctx context.Context, host string) ([]talos.VIP, error)
 	ResignVIPs(ctx context.Context, host string) error
 
@@ -62,8 +63,9 @@ type Talos interface {
 type Kubernetes interface {
 	upgrade.Kubernetes
 	upgrade.DrainChecker
-	rolloutapi.PodProber
 	ProbeKubelet(ctx context.Context, node string) error
+	RunProbePod(ctx context.Context, pod podprobe.Pod) error
+	NodeStatus(ctx context.Context, node string) (podprobe.NodeStatus, error)
 	MirrorPods(ctx context.Context, node string) (map[string]string, error)
 	DeleteNode(ctx context.Context, name string) error
 }

@@ -1,0 +1,36 @@
+// Package podprobe has what a rollout and its Kubernetes client exchange to find out whether a node runs pods.
+package podprobe
+
+import (
+	"time"
+)
+
+// Pod describes a pod that only has to start.
+type Pod struct {
+	Node, Image   string
+	Timeout, Poll time.Duration
+	// DryRun only asks whether the API server would admit it.
+	DryRun bool
+}
+
+// Error says how far a probe pod has come.
+type Error struct {
+	Problem string
+	// Message is in the words of Kubernetes. It may quote the machine config, so Error leaves it out (I9).
+	Message string
+}
+
+func (e *Error) Error() string { return e.Problem }
+
+// NodeStatus is what Kubernetes knows about the work of a node.
+type NodeStatus struct {
+	BootID string
+	// NotReady is the message of its Ready condition, unless that is true. It may quote the machine config.
+	NotReady string
+	// Pressure has the pressure conditions that are true, such as DiskPressure.
+	Pressure []string
+	// Evicted has the pods that its kubelet has evicted or rejected, as "namespace/name (reason)".
+	Evicted []string
+	// LeaseRenewed is by the node's clock.
+	LeaseRenewed time.Time
+}
