@@ -99,6 +99,8 @@ func (e *Effects) readPods(ctx context.Context, c *session) error {
 		if crash, found := p.readCrash(ctx, c, containers); found {
 			crash.Exit = cmp.Or(pod.Exit, crash.Exit) // only the status has an exit code
 			pod = crash
+		} else if podOfContainers(p.id, p.podDefinition, containers).Ready {
+			pod.Exit = "" // it runs again, and its status is up to 15 seconds old
 		}
 		pod.Definition = p.digest
 		e.Pods[p.name] = pod

@@ -13,7 +13,7 @@ import (
 var unraced = []string{
 	"TestABootFromTheNetworkIsResumed",
 	"TestAKillNeverPowerCyclesTwice",
-	"TestASysctlForFiftyNodesTakesAQuarterOfTheTimeInWaves",
+	"TestASysctlReachesFiftyNodesInFiveMinutes",
 	"TestI17EveryKindOfChangePassesTheSameGuards",
 	"TestI17TheDaemonTakesAClusterToGitOrSaysWhyNot",
 	"TestI8TheCureOfNoSpaceMayBeKilledAtAnyCall",
