@@ -71,6 +71,7 @@ func brokenKubelets(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 func wrongGateway(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
 	file := "nodes/prod/" + c.Nodes[1].Name + ".yaml"
+	enter(l, "sudo provision reboot --cluster prod --node "+c.Nodes[1].Name) // its first boot has a default route from the lab
 	enter(l, "echo 'gateway: 10.40.0.254' >>"+file)
 	wantOutput(t, l, applyConfigs+" --yes", 1, "can no longer resolve names", "rolled back")
 	enter(l, "sed -i /^gateway/d "+file+" && provision config diff --cluster prod")
