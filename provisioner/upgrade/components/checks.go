@@ -79,6 +79,20 @@ func (r *Runner) talosFindings(m machine, stops []upgrade.Version) []upgrade.Fin
 	return nil
 }
 
+// holdStraggler holds a worker whose Talos cannot run the version that the control planes have already. If that blocked the
+// rollout, an unfinished one would in turn block the Talos upgrade that the worker needs.
+func (r *Runner) holdStraggler(s survey, m machine) []upgrade.Finding {
+	reached, known := s.oldest(controlPlaneComponents...)
+	if !known || reached.Compare(r.o.Target) < 0 || m.Running.Role != upgrade.Worker || !m.lags(talos.Kubelet, r.o.Target) {
+		return nil
+	}
+	found := r.talosFindings(m, []upgrade.Version{r.o.Target})
+	for i := range found {
+		found[i].Blocks = upgrade.ScopeNode
+	}
+	return found
+}
+
 // kubeletFindings reports a kubelet that is too old for the version of an API server. The API server would reject it,
 // and the pods of the node would stop.
 func (r *Runner) kubeletFindings(name string, k *upgrade.KubernetesNode, server upgrade.Version) []upgrade.Finding {

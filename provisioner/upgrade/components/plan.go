@@ -31,7 +31,11 @@ func (r *Runner) plan(s survey) plan {
 			p.Nodes = append(p.Nodes, n)
 			continue
 		}
-		n.Findings = append(append(n.Findings, r.nodeFindings(m, stops)...), vipFindings(s, m, stop)...)
+		found := r.holdStraggler(s, m)
+		if len(found) == 0 {
+			found = append(r.nodeFindings(m, stops), vipFindings(s, m, stop)...)
+		}
+		n.Findings = append(n.Findings, found...)
 		if slices.ContainsFunc(n.Findings, func(f upgrade.Finding) bool { return f.Blocks == upgrade.ScopeNode }) {
 			n.Action = upgrade.ActionHold
 		}

@@ -100,6 +100,19 @@ func TestTheVariantOfAKubeletIsKeptByAnUpgradeAndByItsHint(t *testing.T) {
 	}
 }
 
+func TestAWorkerWhoseTalosCannotFollowTheControlPlanesIsHeld(t *testing.T) {
+	t.Parallel()
+	for _, stops := range []bool{false, true} {
+		s := cluster("v1.36.3")
+		s.machines[2] = cluster("v1.34.1").machines[2]
+		s.machines[2].Running.Version = "v1.11.6"
+		p := runner(t, "v1.36.3", fakeAPI{}, func(o *upgrade.Options) { o.Stops = stops }).plan(s)
+		if len(p.Blocked()) > 0 || !p.Has(upgrade.ActionHold) || p.Has(upgrade.ActionUpgrade) {
+			t.Errorf("stops %t: the plan has %+v", stops, p.Nodes)
+		}
+	}
+}
+
 func TestWhatSpeaksAgainstAnUpgradeOfKubernetes(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -157,6 +170,7 @@ func TestWhatSpeaksAgainstAnUpgradeOfKubernetes(t *testing.T) {
 func TestTheNextTurnIsThatOfTheFirstComponentThatLags(t *testing.T) {
 	t.Parallel()
 	s := cluster("v1.35.2")
+	s.machines[2].Running.Version = "v1.14.1"
 	r := runner(t, "v1.37.0", fakeAPI{}, func(o *upgrade.Options) { o.Stops = true })
 	var turns []string
 	for range 40 {
