@@ -28,7 +28,7 @@ type FlagFault struct {
 func CheckFlags(n Node, component talos.Component, flags Flags) []FlagFault {
 	var faults []FlagFault
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
-		for _, check := range []func(flag) (FlagFault, bool){findReserved, findConflict, findRemovedFromEtcd, findTooNewForEtcd} {
+		for _, check := range []func(flag) (FlagFault, bool){findReserved, findConflict, findRemovedFromEtcd, findTooNewForEtcd, findWrongType, findBadEtcdTiming} {
 			if fault, found := check(flag{node: n, component: component, name: name, all: flags}); found {
 				faults = append(faults, fault)
 				break
@@ -58,6 +58,8 @@ const (
 	removedInEtcd   = "etcd-3.%d-removes"
 	// renamedInEtcd36 has the new names. etcd 3.6 accepts the old ones too.
 	renamedInEtcd36 = "etcd-3.6-adds"
+	// typedInEtcd has the flags whose value is not a string.
+	typedInEtcd = "etcd-parses"
 )
 
 type listedFlag struct {
@@ -66,7 +68,7 @@ type listedFlag struct {
 	name      string
 }
 
-// flagTable has the new name of each listed flag, or "".
+// flagTable has the new name or the type of each listed flag, or "".
 var flagTable = sync.OnceValue(func() map[listedFlag]string {
 	table := map[listedFlag]string{}
 	for line := range strings.Lines(flagsText) {

@@ -22,7 +22,7 @@ import (
 
 const flagsHeader = `# Derived from the Go modules of Talos and etcd. DO NOT EDIT.
 # UPDATE=1 go test -run TestTheTableOfFlags ./internal/config/versions
-# LIST COMPONENT FLAG [NEW NAME]
+# LIST COMPONENT FLAG [NEW NAME OR TYPE]
 `
 
 func TestTheTableOfFlagsFollowsTheSources(t *testing.T) {
@@ -35,9 +35,9 @@ func TestTheTableOfFlagsFollowsTheSources(t *testing.T) {
 			fmt.Fprintf(&want, "talos-%s-reserves %s\n", minor, flag)
 		}
 	}
-	etcd35 := readEtcdFlags(t, "etcd-3.6", "@v3.5.21") // that of Talos 1.10, which the lab does not run
-	etcd36 := readEtcdFlags(t, "etcd-3.6", "")
-	etcd37 := readEtcdFlags(t, "talos-1.14", "")
+	etcd35, _ := readEtcdFlags(t, "etcd-3.6", "@v3.5.21") // that of Talos 1.10, which the lab does not run
+	etcd36, types := readEtcdFlags(t, "etcd-3.6", "")
+	etcd37, newTypes := readEtcdFlags(t, "talos-1.14", "")
 	for _, flag := range etcd35.without(etcd36) {
 		fmt.Fprintf(&want, "etcd-3.6-removes etcd %s\n", flag)
 	}
@@ -50,6 +50,12 @@ func TestTheTableOfFlagsFollowsTheSources(t *testing.T) {
 		fmt.Fprintf(&want, "etcd-3.7-removes etcd %s %s\n", flag, newName)
 		if !etcd35[newName] {
 			fmt.Fprintf(&want, "etcd-3.6-adds etcd %s\n", newName)
+		}
+	}
+	maps.Copy(types, newTypes)
+	for _, flag := range slices.Sorted(maps.Keys(types)) {
+		if types[flag] != "" && types[flag] != "String" {
+			fmt.Fprintf(&want, "etcd-parses etcd %s %s\n", flag, types[flag])
 		}
 	}
 
@@ -159,15 +165,16 @@ func (flags talosFlags) read(function *ast.FuncDecl, component string) {
 }
 
 // readEtcdFlags finds calls such as fs.BoolVar(&value, "name", ...) and fs.Var(value, "name", ...).
-func readEtcdFlags(t *testing.T, labModule, atVersion string) set {
+func readEtcdFlags(t *testing.T, labModule, atVersion string) (flags set, types map[string]string) {
 	t.Helper()
 	server := downloadModule(t, labModule, "go.etcd.io/etcd/server/v3"+atVersion)
-	flags := set{}
+	flags, types = set{}, map[string]string{}
 	for _, file := range parseFiles(t, server+"/embed/config.go", server+"/etcdmain/config.go") {
 		ast.Inspect(file, func(node ast.Node) bool {
 			call, isCall := node.(*ast.CallExpr)
 			if isCall && strings.HasSuffix(selected(call.Fun), "Var") && len(call.Args) > 2 && stringOf(call.Args[1]) != "" {
-				flags[stringOf(call.Args[1])] = true
+				name := stringOf(call.Args[1])
+				flags[name], types[name] = true, strings.TrimSuffix(selected(call.Fun), "Var")
 			}
 			return true
 		})
@@ -175,7 +182,7 @@ func readEtcdFlags(t *testing.T, labModule, atVersion string) set {
 	if !flags["data-dir"] || !flags["config-file"] {
 		t.Fatalf("found no flags in %s: its source has moved", server)
 	}
-	return flags
+	return flags, types
 }
 
 // downloadModule returns the folder of a module, in the version that a module of the lab requires, unless the path has one.
