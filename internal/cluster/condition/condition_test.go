@@ -53,6 +53,13 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 		"a newer inventory":        {func(f *condition.Facts) { f.Inventory.Loaded = time.Now().Add(time.Second) }, summary{Status: web.ConditionUnknown}},
 		"a node was not compared":  {func(f *condition.Facts) { f.Comparison.Unknown = []string{"n1"} }, summary{Status: web.ConditionUnknown}},
 		"a job ended before nodes": {func(f *condition.Facts) { f.Rollout = web.UpgradeInfo{ID: "u2", Started: time.Now()} }, summary{Status: web.ConditionReady}},
+		"a repair that has begun since the probe": {
+			func(f *condition.Facts) {
+				f.Health.Findings = []web.HealthIssue{{Node: "n1", Status: web.ClusterUnhealthy}}
+				f.Rollout = web.UpgradeInfo{Active: true, Nodes: []web.UpgradeNode{{Node: "n1", State: "Rebooting", Since: f.Now.Add(time.Second)}}}
+			},
+			summary{Status: web.ConditionProgressing},
+		},
 		"a running job's cordon": {
 			func(f *condition.Facts) {
 				f.Rollout = web.UpgradeInfo{Active: true, Nodes: []web.UpgradeNode{{Node: "n1", Cordoned: true}}}

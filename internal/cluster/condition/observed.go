@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -44,7 +45,7 @@ func rejectedInventory(f Facts) []web.Blocker {
 // unhealthy returns the findings of the verdict by their code and their command.
 func unhealthy(f Facts) (found []web.Blocker) {
 	for _, issue := range f.Health.Findings {
-		if issue.Status != web.ClusterUnhealthy {
+		if issue.Status != web.ClusterUnhealthy || f.isChangedSinceProbe(issue.Node) {
 			continue
 		}
 		b := web.Blocker{Reason: issue.Code, Message: describeIssue(issue), Hint: issue.Hint, Command: wording.Command("provision", "cluster", "health", f.Cluster)}
@@ -69,6 +70,14 @@ func unhealthy(f Facts) (found []web.Blocker) {
 		}
 	}
 	return found
+}
+
+// isChangedSinceProbe is true for a node whose repair has just begun. The next probe will allow for that job.
+func (f Facts) isChangedSinceProbe(node string) bool {
+	return f.Rollout.Active && slices.ContainsFunc(f.Rollout.Nodes, func(n web.UpgradeNode) bool {
+		idle := slices.Contains([]upgrade.State{upgrade.Pending, upgrade.Held, upgrade.Failed}, upgrade.State(n.State))
+		return n.Node == node && !idle && n.Since.After(f.Health.Checked)
+	})
 }
 
 // cordons believes Kubernetes, and the record of a node only until the next probe. A running job ends its own cordons.
