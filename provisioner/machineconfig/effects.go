@@ -24,6 +24,8 @@ type rule struct {
 	effect Effect
 	// observer is what shows a rollout that the change has worked.
 	observer Observer
+	// unverified is true if the observer would also pass a value that does not work.
+	unverified bool
 	// quick is true if the change restarts nothing, and leaves the network alone.
 	quick bool
 	// needs is what a person must do first.
@@ -142,6 +144,9 @@ func (c comparison) verdictOfWritten(d difference) (v verdict) {
 
 func (v *verdict) add(r rule, p place) {
 	other := verdict{effect: r.effect, needs: r.needs, observers: []Observer{r.observer}, slow: !r.quick}
+	if r.unverified {
+		other.observers = append(other.observers, NotVerified)
+	}
 	if r.effect == EffectReboot {
 		other.staged = &p
 	}
