@@ -19,9 +19,11 @@ var errUnhealthy = errors.New("it was not healthy with the new config")
 const usualProbation, diagnosticsProbation = 12, 40
 
 // mayEndEarly is true for a change that another node has proven, or that a rotation has generated, if a pod can confirm it.
+// While the Kubernetes CA switches, the new static pods stand in for that pod.
 func (n *node) mayEndEarly(d Drift) bool {
 	generated := n.r.o.Rotation != nil && !d.BesidesSecrets
-	return (n.task.proven || generated) && n.probes.hasPassed(probePod) && !n.awaitsDiagnostics()
+	startsPods := n.probes.hasPassed(probePod) || generated && n.interruptsCNI(d)
+	return (n.task.proven || generated) && startsPods && !n.awaitsDiagnostics()
 }
 
 func (n *node) probationLength() time.Duration {
@@ -81,10 +83,8 @@ func (n *node) observeTrial(ctx context.Context, host string) diagnosis {
 	d.problem += t.explainSilence(d, status.LeaseRenewed)
 	settled := d.crash == "" && d.problem == ""
 	t.countFailures(d, settled)
-	if settled {
-		t.lease = cmp.Or(t.lease, status.LeaseRenewed)
-	} else {
-		t.lease = time.Time{}
+	if !settled || t.lease.IsZero() {
+		t.lease = status.LeaseRenewed
 	}
 	t.hasEvidence = t.mayEndEarly && settled && status.LeaseRenewed.After(t.lease)
 	return d

@@ -38,7 +38,7 @@ type trial struct {
 	serving string
 	// mayEndEarly is true if evidence can replace the rest of the probation.
 	mayEndEarly bool
-	// lease is the renewal of the Node's Lease that was seen when the node had settled.
+	// lease is the renewal of the Node's Lease that was seen at the first look, or when the node last had a problem.
 	lease time.Time
 	// hasEvidence is true if the probation may end early, and the Lease has been renewed again.
 	hasEvidence bool
