@@ -18,6 +18,7 @@ import (
 // BenchmarkKubernetesUpgrade upgrades two equal clusters in turn, with the defaults of each tool.
 func BenchmarkKubernetesUpgrade(b *testing.B) {
 	taloslab.Run(b, time.Hour, func(l *taloslab.Lab) {
+		l.PodNetwork = true
 		measure := func(name string, command func(*taloslab.Cluster) string) (took, outage time.Duration) {
 			c := l.StartCluster(taloslab.Spec{Name: name, ControlPlanes: 3, Workers: 1})
 			defer c.Stop()
@@ -74,6 +75,7 @@ func awaitRoles(l *taloslab.Lab, c *taloslab.Cluster) {
 // BenchmarkRotation rotates the two CAs of two equal clusters in turn, with the defaults of each tool.
 func BenchmarkRotation(b *testing.B) {
 	taloslab.Run(b, 90*time.Minute, func(l *taloslab.Lab) {
+		l.PodNetwork = true
 		measure := func(name string, command func(*taloslab.Cluster) string) (took, outage time.Duration) {
 			c := l.StartCluster(taloslab.Spec{Name: name, ControlPlanes: 3, Workers: 1})
 			defer c.Stop()

@@ -23,6 +23,7 @@ type step func(*testing.T, *taloslab.Lab, *taloslab.Cluster)
 func runSteps(t *testing.T, spec taloslab.Spec, steps ...step) {
 	t.Helper()
 	taloslab.Run(t, 50*time.Minute, func(l *taloslab.Lab) {
+		l.PodNetwork = true
 		c := l.StartCluster(spec)
 		adopt(l, c)
 		for _, step := range steps {

@@ -13,7 +13,7 @@ import (
 func TestConfigsThatStopTheWorkOfAWorkerAreRolledBackWithTheirCause(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.PreviousContract}, brokenKubelets, wrongGateway, killedInAProbe)
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.PreviousContract}, brokenKubelets, brokenPodNetwork, wrongGateway, killedInAProbe)
 }
 
 func TestConfigsThatStopTheOnlyControlPlaneAreTakenBackWithTheirCause(t *testing.T) {
@@ -65,6 +65,11 @@ func brokenKubelets(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	wantRollback(t, l, worker, "machine: {kubelet: {extraConfig: {featureGates: {NoSuchGate: true}}}}\n", "unrecognized feature gate")
 	// Validation cannot know that no router hands out such an address.
 	wantRollback(t, l, worker, "machine: {kubelet: {nodeIP: {validSubnets: ['fd00::/64']}}}\n", "no suitable node IP")
+}
+
+func brokenPodNetwork(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
+	t.Helper()
+	wantRollback(t, l, c.Nodes[1], "machine: {sysctls: {net.ipv4.conf.cni0.forwarding: '0'}}\n", "can no longer pass traffic")
 }
 
 // The controller is on the node's subnet, and the name server is not.

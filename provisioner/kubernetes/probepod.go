@@ -43,7 +43,23 @@ func (u Upgrader) RunProbePod(ctx context.Context, p podprobe.Pod) error {
 	if _, err := jobs.create(ctx, c, probeNamespace, object); err != nil {
 		return describeCreation(err)
 	}
-	return c.awaitProbePod(ctx, object.Name, p.Poll)
+	name, err := c.awaitProbePod(ctx, object.Name, p.Poll)
+	if err != nil || !p.Connect {
+		return err
+	}
+	return c.connectToPod(ctx, name)
+}
+
+// connectToPod sends traffic through the pod network. The pause container has no open port, so a refusal is its answer.
+func (c *Cluster) connectToPod(ctx context.Context, name string) error {
+	const timeout = 4 * time.Second // TCP repeats a lost SYN after one second, and after three
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	answer, err := c.requests.Get().AbsPath("/api/v1/namespaces", probeNamespace, "pods", name, "proxy/probe").MaxRetries(0).DoRaw(ctx)
+	if err != nil && !strings.Contains(string(answer), "connection refused") {
+		return podprobe.ErrUnreachable
+	}
+	return nil
 }
 
 func newProbeJob(p podprobe.Pod) *batchv1.Job {
@@ -110,7 +126,7 @@ func describeCreation(err error) error {
 }
 
 // awaitProbePod returns at the first failure, because a new pod tries again sooner than the kubelet's backoff.
-func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Duration) error {
+func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Duration) (name string, _ error) {
 	last := &podprobe.Error{Problem: "the controller manager has not created the probe pod"}
 	err := wait.PollUntilContextCancel(ctx, poll, true, func(ctx context.Context) (bool, error) {
 		found, err := pods.listIn(ctx, c, probeNamespace, metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + job})
@@ -122,6 +138,7 @@ func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Durat
 		}
 		pod := &found[0]
 		if pod.Status.Phase == corev1.PodRunning {
+			name = pod.Name
 			return true, nil
 		}
 		if last = c.describeProbePod(ctx, pod); last.Message != "" {
@@ -130,9 +147,9 @@ func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Durat
 		return false, nil
 	})
 	if err != nil {
-		return last
+		return "", last
 	}
-	return nil
+	return name, nil
 }
 
 // describeProbePod has a Message if Kubernetes has reported a failure.

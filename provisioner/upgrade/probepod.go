@@ -15,8 +15,20 @@ import (
 
 // This file has the probes that ask Kubernetes whether a node starts and keeps pods.
 
+// probeWithPod only connects to the pod of a worker. On a control plane, the result would depend on whether its own API
+// server happens to get the request.
+func (n *node) probeWithPod(ctx context.Context, host string) []probeResult {
+	failedBefore := n.probes.hasPassed(probePod) && !n.probes.hasPassed(probeTraffic)
+	connect := n.record.Role == Worker && !failedBefore
+	err := n.startProbePod(ctx, host, connect)
+	if connect && (err == nil || errors.Is(err, podprobe.ErrUnreachable)) {
+		return []probeResult{{probePod, nil}, {probeTraffic, err}}
+	}
+	return []probeResult{{probePod, err}}
+}
+
 // startProbePod returns errors.ErrUnsupported if the rollout does without the pod.
-func (n *node) startProbePod(ctx context.Context, host string) error {
+func (n *node) startProbePod(ctx context.Context, host string, connect bool) error {
 	p := n.probes
 	if p.object == "" || n.r.o.NoProbePod {
 		return errors.ErrUnsupported
@@ -26,7 +38,7 @@ func (n *node) startProbePod(ctx context.Context, host string) error {
 	p.image = cmp.Or(image, p.image)
 	switch {
 	case p.image != "":
-		return n.r.runProbePod(ctx, host, podprobe.Pod{Node: p.object, Image: p.image, Timeout: p.timeout})
+		return n.r.runProbePod(ctx, host, podprobe.Pod{Node: p.object, Image: p.image, Timeout: p.timeout, Connect: connect})
 	case p.hasPassed(probePod):
 		return errors.New("its container runtime reports no pod")
 	}

@@ -23,6 +23,7 @@ import (
 const (
 	probeResolve   = "resolve names"
 	probePod       = "start a pod"
+	probeTraffic   = "pass traffic to a pod"
 	probeKubelet   = "serve its kubelet API"
 	probeEvictions = "keep its pods"
 	// probePull is followed by a registry.
@@ -132,7 +133,7 @@ func (n *node) runProbe(ctx context.Context, host, kind string) []probeResult {
 	case probeResolve:
 		err = n.resolveName(ctx, host)
 	case probePod:
-		err = n.startProbePod(ctx, host)
+		return n.probeWithPod(ctx, host)
 	case probeKubelet:
 		err = n.callKubelet(ctx)
 	case probeEvictions:

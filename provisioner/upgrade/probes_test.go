@@ -1,49 +1,16 @@
 package upgrade_test
 
 import (
-	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
-
-func (k observedKube) RunProbePod(ctx context.Context, p podprobe.Pod) error {
-	if k.has("pod", p.Node) {
-		return &podprobe.Error{Problem: "no sandbox", Message: "pull hunter2"}
-	}
-	return k.kube.RunProbePod(ctx, p)
-}
-
-func (k observedKube) NodeStatus(ctx context.Context, node string) (podprobe.NodeStatus, error) {
-	status, err := k.kube.NodeStatus(ctx, node)
-	k.with(func() { status.BootID = strconv.Itoa(k.box(node).boot) })
-	if k.has("pressure", node) {
-		status.Pressure = []string{"DiskPressure"}
-	}
-	if k.has("eviction", node) {
-		status.Evicted = []string{"default/web (OutOfcpu)"}
-	}
-	if k.has("lease", node) {
-		status.LeaseRenewed = time.Unix(1, 0)
-	}
-	return status, err
-}
-
-func (k observedKube) has(fault, node string) (has bool) {
-	k.with(func() {
-		b := k.box(node)
-		has = b != nil && k.x.fails(fault, k.x.moment(b))
-	})
-	return has
-}
 
 func TestOnlyEvidenceShortensAProbationAndNeverThatOfTheFirstNodeOfARole(t *testing.T) {
 	t.Parallel()

@@ -43,6 +43,8 @@ type Lab struct {
 	Talos string
 	// NoCNI makes nodes boot without the lab's CNI config. Their kubelets are not Ready until a pod writes one.
 	NoCNI bool
+	// PodNetwork lets the nodes reach each other's pods.
+	PodNetwork bool
 
 	t testing.TB
 	// programs is the folder of deps.sh, and cgroup the group below which each boot gets its own.

@@ -45,6 +45,11 @@ func (n *Node) plugIn(first *os.Process, b boot) (unplug func(), err error) {
 	if err := inside(space, b.bringUp); err != nil {
 		return unplug, fmt.Errorf("setting up its network: %w", err)
 	}
+	if n.lab.PodNetwork {
+		if err := inside(space, routePods); err != nil {
+			return unplug, fmt.Errorf("setting up its pod network: %w", err)
+		}
+	}
 	if b.hardware != nil {
 		p, err := startProxy(n.lab, space, first, b.hardware)
 		if err != nil {
@@ -68,6 +73,18 @@ func (b boot) bringUp() error {
 	return errors.Join(
 		netlink.AddrAdd(nic, &netlink.Addr{IPNet: &net.IPNet{IP: b.address.AsSlice(), Mask: net.CIDRMask(24, 32)}}),
 		netlink.RouteAdd(&netlink.Route{LinkIndex: nic.Attrs().Index, Gw: net.ParseIP(router)}))
+}
+
+// routePods runs in the node's network namespace. Each node answers ARP requests for its own pods.
+func routePods() error {
+	nic, err := netlink.LinkByName(NIC)
+	if err != nil {
+		return err
+	}
+	pods := &net.IPNet{IP: net.IPv4(10, 244, 0, 0), Mask: net.CIDRMask(16, 32)}
+	return errors.Join(
+		netlink.RouteAdd(&netlink.Route{LinkIndex: nic.Attrs().Index, Dst: pods, Scope: netlink.SCOPE_LINK}),
+		os.WriteFile("/proc/sys/net/ipv4/conf/"+NIC+"/proxy_arp", []byte("1"), 0o600))
 }
 
 // inside runs do on a thread in a network namespace. The sockets that it opens stay there.

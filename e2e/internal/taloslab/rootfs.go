@@ -30,7 +30,7 @@ func (n *Node) bootFiles(b boot) map[string]string {
 		"upper/etc/cni/net.d/":      "",
 	}
 	if !n.lab.NoCNI {
-		files["upper/"+cniFile] = cniConfig(n.number)
+		files["upper/"+cniFile] = cniConfig(n.number, n.lab.PodNetwork)
 		files["upper/"+cniPartFile] = cniPart
 	}
 	if b.schematic != "" {
@@ -48,9 +48,10 @@ conf_dir = "/usr/share/cni"
 `
 )
 
-// cniConfig stands in for a CNI: pods get addresses, and reach only their own node.
-func cniConfig(node int) string {
-	return fmt.Sprintf(`{"cniVersion": "1.0.0", "name": "lab", "plugins": [{"type": "bridge", "ipam": {"type": "host-local", "subnet": "10.244.%d.0/24", "dataDir": "/run/cni-ipam"}}]}`, node)
+// cniConfig stands in for a CNI. Pods get addresses, and their node as the gateway if they are routed.
+func cniConfig(node int, routed bool) string {
+	return fmt.Sprintf(`{"cniVersion": "1.0.0", "name": "lab", "plugins": [{"type": "bridge", "isDefaultGateway": %t,
+  "ipam": {"type": "host-local", "subnet": "10.244.%d.0/24", "dataDir": "/run/cni-ipam"}}]}`, routed, node)
 }
 
 // extensionsConfig has the entry that the Image Factory adds to its images.

@@ -64,7 +64,7 @@ func (l *Lab) packImages(node int) {
 	l.check(os.MkdirAll(vmFolder, 0o750))
 	shared := fmt.Sprintf("FILES='%s' ROOT=%s ", l.Files, root)
 	l.Shell(shared + fmt.Sprintf("CONTAINER=%s CNI_FILE=%s CNI='%s' CNI_PART_FILE=%s CNI_PART='%s' TALOS_KERNEL=%s\n%s",
-		rootfs, cniFile, cniConfig(node), cniPartFile, cniPart, constants.DefaultKernelVersion, vmRootScript))
+		rootfs, cniFile, cniConfig(node, false), cniPartFile, cniPart, constants.DefaultKernelVersion, vmRootScript))
 	for _, version := range vmVersions {
 		out := filepath.Join(vmFolder, version)
 		l.Shell(shared + fmt.Sprintf("VERSION=%s OUT=%s PROGRAMS='%s/talos/%s' HOME_OF_VERSION=%s ROOT_DISK=%s EXTENSIONS='%s'\n%s",

@@ -2,6 +2,7 @@
 package podprobe
 
 import (
+	"errors"
 	"time"
 )
 
@@ -9,9 +10,14 @@ import (
 type Pod struct {
 	Node, Image   string
 	Timeout, Poll time.Duration
+	// Connect also lets the API server connect to the running pod.
+	Connect bool
 	// DryRun only asks whether the API server would admit it.
 	DryRun bool
 }
+
+// ErrUnreachable is the result of Connect for a pod that has started, and does not answer.
+var ErrUnreachable = errors.New("the API server cannot connect to the probe pod: check the CNI, routes, IP forwarding, firewall and network policies")
 
 // Error says how far a probe pod has come.
 type Error struct {
