@@ -15,6 +15,8 @@ type StaticPod struct {
 	Image string
 	// Ready is the condition Ready.
 	Ready bool
+	// HasReadinessProbe is false if the pod is Ready as soon as its process runs.
+	HasReadinessProbe bool
 }
 
 // labelComponent is the label with the name of the Kubernetes component. Talos sets it.
@@ -32,7 +34,8 @@ func (c *Cluster) StaticPods(ctx context.Context, node string) (map[string]Stati
 		name := pod.Labels[labelComponent]
 		at := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == name })
 		if isStatic(pod) && at >= 0 && pod.DeletionTimestamp == nil {
-			found[name] = StaticPod{Image: pod.Spec.Containers[at].Image, Ready: ready(pod)}
+			container := &pod.Spec.Containers[at]
+			found[name] = StaticPod{Image: container.Image, Ready: ready(pod), HasReadinessProbe: container.ReadinessProbe != nil}
 		}
 	}
 	return found, nil

@@ -22,7 +22,7 @@ import (
 // The probes. Their names complete "it can no longer", and are stored in records.
 const (
 	probeResolve   = "resolve names"
-	probePod       = "start a pod"
+	probePod       = podprobe.Name
 	probeTraffic   = "pass traffic to a pod"
 	probeKubelet   = "serve its kubelet API"
 	probeEvictions = "keep its pods"

@@ -86,6 +86,30 @@ func TestI21AKubernetesUpgradeStopsAtANodeThatStartsNoPod(t *testing.T) {
 	})
 }
 
+func TestAKubernetesUpgradeOnlyShortensTheTurnsThatAProbeConfirms(t *testing.T) {
+	t.Parallel()
+	k := rolloutKinds[slices.IndexFunc(rolloutKinds, func(k kind) bool { return k.software == upgrade.SoftwareKubernetes })]
+	for _, noPod := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 2, "v1.13.4")
+			o := w.options("v1.13.4")
+			o.NoProbePod = noPod
+			took, last := map[string]time.Duration{}, map[string]upgrade.Record{}
+			w.onRecord = func(r upgrade.Record) {
+				if was := last[r.Node]; was.State == upgrade.Verifying && was.Component != upgrade.ComponentManifests {
+					took[r.Node] += r.Since.Sub(was.Since)
+				}
+				last[r.Node] = r
+			}
+			_, err := w.carryOut(func() (*upgrade.Runner, error) { return k.runner(w, o) })
+			// The model's API servers have no readiness probe.
+			if err != nil || (took["w-2"] == took["w-1"]) != noPod || took["cp-1"] != took["cp-3"] {
+				t.Errorf("without a probe pod %t: %v, %v", noPod, took, err)
+			}
+		})
+	}
+}
+
 func TestI21AKubeletThatIsNotThatOfTheConfigFailsTheTrial(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// Name is how the record of a node lists this probe.
+const Name = "start a pod"
+
 // Pod describes a pod that only has to start.
 type Pod struct {
 	Node, Image   string

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
@@ -62,6 +63,8 @@ type Runner struct {
 	syncer ManifestSyncer
 	// rehearsal limits what a change of configs deletes. It is nil in an upgrade.
 	rehearsal *kubernetes.Rehearsal
+	// proven has each taskKind that a node has passed.
+	proven sync.Map
 }
 
 // New returns an error if a necessary option is missing.

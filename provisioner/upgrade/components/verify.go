@@ -8,14 +8,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// Verify waits until the component runs in its new version. It must stay so for a few polls, because a container
-// that crashes again and again is ready for short moments.
+// Verify waits until the component runs in its new version. On the first node of a role, it must stay so for a few polls,
+// because a container that crashes again and again is ready for short moments.
 func (c change) Verify(ctx context.Context, w *upgrade.Work) error {
 	n, looks, verdict := node{c.r, w.Record()}, 0, upgrade.VerdictComponent
 	if c.r.o.Software == upgrade.SoftwareConfig {
@@ -27,9 +28,10 @@ func (c change) Verify(ctx context.Context, w *upgrade.Work) error {
 			looks = 0
 			return cmp.Or(tell(ctx, err), err)
 		}
-		if looks++; looks <= (n.r.o.Timeouts.Stable-1)*looksPerPoll {
+		if looks++; looks <= (n.r.o.Timeouts.Stable-1)*looksPerPoll && !n.mayEndEarly(ctx) {
 			return errors.New("it has just started")
 		}
+		c.r.proven.Store(n.taskKind(), true)
 		return nil
 	})
 	if err != nil || n.component() != bootstrapManifests || c.r.o.Applied == nil {
@@ -41,6 +43,32 @@ func (c change) Verify(ctx context.Context, w *upgrade.Work) error {
 		}
 		return c.r.o.Applied()
 	})
+}
+
+// taskKind is the same for the tasks that make one change to nodes of one role.
+type taskKind struct {
+	role, component string
+	target          upgrade.Version
+}
+
+func (n node) taskKind() taskKind {
+	return taskKind{n.record.Role, n.record.Component, n.record.Target}
+}
+
+// mayEndEarly is true if another node has proven the change, and a probe will tell whether this one works. Before the contract
+// v1.14, an API server is Ready before it serves, and the next one must not restart until then.
+func (n node) mayEndEarly(ctx context.Context) bool {
+	if _, proven := n.r.proven.Load(n.taskKind()); !proven || n.component() == bootstrapManifests {
+		return false
+	}
+	if n.component() != talos.APIServer && !slices.Contains(n.record.Probes, podprobe.Name) {
+		return false
+	}
+	if n.record.Role == upgrade.Worker {
+		return true
+	}
+	pods, err := n.r.o.API.StaticPods(ctx, n.record.KubernetesName)
+	return err == nil && pods[string(talos.APIServer)].HasReadinessProbe
 }
 
 // newWaitReporter returns a function that says what a component is waited for, once that takes longer than a restart.
