@@ -19,7 +19,7 @@ var courses = map[Disruption]map[State]handler{
 		Uncordoned: finish,
 	},
 	DisruptionNone: {
-		Gated:     thenProbe(awaitEtcd),
+		Gated:     probeFirst(awaitEtcd),
 		Upgrading: guarded(apply(Verifying, "waiting for the node to report the change")),
 		Verifying: verifyInPlace,
 	},

@@ -212,23 +212,42 @@ func (n *node) isProbed() bool {
 	return r.Component == ComponentManifests || n.r.o.Software == SoftwareKubernetes && r.Component != string(talos.APIServer)
 }
 
-// thenProbe runs the probes after the last step before a change that cannot undo itself. The record keeps the result, so that
-// neither a retry nor a repair takes a broken node for its usual self.
+// recordProbes runs the probes before a change that cannot undo itself. The record keeps the result, so that neither a retry nor
+// a repair takes a broken node for its usual self.
+func (n *node) recordProbes(ctx context.Context) error {
+	r := n.record
+	if !n.isProbed() || r.Repair || r.Probes != nil {
+		return nil
+	}
+	var drift Drift
+	if r.Component == componentStaged {
+		drift = n.r.o.Configs.Drift(ctx, r.Node, r.Host, r.Target.String())
+	}
+	if err := n.probeBefore(ctx, drift); err != nil {
+		return err
+	}
+	n.record.Probes = n.probes.passed
+	return nil
+}
+
+// thenProbe is for the drain, which makes room for the pod on a full node.
 func thenProbe(step handler) handler {
 	return func(ctx context.Context, n *node) (transition, error) {
 		t, err := step(ctx, n)
-		if err != nil || n.over || !n.isProbed() || n.record.Repair || n.record.Probes != nil {
+		if err != nil || n.over {
 			return t, err
 		}
-		var drift Drift
-		if r := n.record; r.Component == componentStaged {
-			drift = n.r.o.Configs.Drift(ctx, r.Node, r.Host, r.Target.String())
-		}
-		if err := n.probeBefore(ctx, drift); err != nil {
+		return t, n.recordProbes(ctx)
+	}
+}
+
+// probeFirst is for a step that commits the node to its change. No time may pass after its guards (I18).
+func probeFirst(step handler) handler {
+	return func(ctx context.Context, n *node) (transition, error) {
+		if err := n.recordProbes(ctx); err != nil {
 			return transition{}, err
 		}
-		t.Change = func(r *Record) { r.Probes = n.probes.passed }
-		return t, nil
+		return step(ctx, n)
 	}
 }
 

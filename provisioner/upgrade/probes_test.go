@@ -72,9 +72,13 @@ func TestI21ANodeThatStartsNoPodAfterItsRebootStaysCordoned(t *testing.T) {
 	}
 }
 
+func kubernetesKind() kind {
+	return rolloutKinds[slices.IndexFunc(rolloutKinds, func(k kind) bool { return k.software == upgrade.SoftwareKubernetes })]
+}
+
 func TestI21AKubernetesUpgradeStopsAtANodeThatStartsNoPod(t *testing.T) {
 	t.Parallel()
-	k := rolloutKinds[slices.IndexFunc(rolloutKinds, func(k kind) bool { return k.software == upgrade.SoftwareKubernetes })]
+	k := kubernetesKind()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 2, "v1.13.4")
 		o := w.options("v1.13.4")
@@ -86,9 +90,30 @@ func TestI21AKubernetesUpgradeStopsAtANodeThatStartsNoPod(t *testing.T) {
 	})
 }
 
+func TestI18ANodeThatIsExcludedDuringItsProbeKeepsItsKubelet(t *testing.T) {
+	t.Parallel()
+	k := kubernetesKind()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 2, "v1.13.4")
+		o := w.options("v1.13.4")
+		var policy upgrade.Policy
+		o.Policy = func() upgrade.Policy { return policy }
+		observe(w, &o).fails = func(probe string, at moment) bool {
+			if probe == "pod" && at.Name == "w-2" {
+				policy.Exclude = []string{"w-2"}
+			}
+			return false
+		}
+		_, err := w.carryOut(func() (*upgrade.Runner, error) { return k.runner(w, o) })
+		if !k.done(w.boxes["w-1"]) || k.done(w.boxes["w-2"]) {
+			t.Errorf("the run ended with %v: %+v", err, w.records)
+		}
+	})
+}
+
 func TestAKubernetesUpgradeOnlyShortensTheTurnsThatAProbeConfirms(t *testing.T) {
 	t.Parallel()
-	k := rolloutKinds[slices.IndexFunc(rolloutKinds, func(k kind) bool { return k.software == upgrade.SoftwareKubernetes })]
+	k := kubernetesKind()
 	for _, noPod := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 3, 2, "v1.13.4")
