@@ -63,6 +63,7 @@ func brokenKubelets(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	worker := c.Nodes[1]
 	wantRollback(t, l, worker, "machine: {kubelet: {extraConfig: {evictionHard: {nodefs.available: 95%, imagefs.available: 95%}}}}\n", "DiskPressure")
 	wantRollback(t, l, worker, "machine: {kubelet: {extraConfig: {featureGates: {NoSuchGate: true}}}}\n", "unrecognized feature gate")
+	wantRollback(t, l, worker, "machine: {kubelet: {extraArgs: {hostname-override: other.example}}}\n", "the kubelet logs")
 	// Validation cannot know that no router hands out such an address.
 	wantRollback(t, l, worker, "machine: {kubelet: {nodeIP: {validSubnets: ['fd00::/64']}}}\n", "no suitable node IP")
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // FailureCauses returns the last error of the container runtime if that does not work, or else of each static pod that has
-// exited. They are redacted for the active config, so the caller must ask before a rollback (I9).
+// exited, or else of a kubelet whose Node is not Ready.
+// They are redacted for the active config, so the caller must ask before a rollback (I9).
 func (a Admin) FailureCauses(ctx context.Context, host string) (causes []string, err error) {
 	err = a.call(ctx, host, func(ctx context.Context, c *session) error {
 		redact := redactorFor(ctx, c, "")
@@ -25,7 +27,7 @@ func (a Admin) FailureCauses(ctx context.Context, host string) (causes []string,
 		pods, err := listStaticPods(ctx, c)
 		configured := readConfigTime(ctx, c)
 		for _, pod := range pods {
-			exit := pod.readExit(ctx, c, containers)
+			exit := pod.readRecentExit(ctx, c, containers)
 			if exit.at.Before(configured) {
 				continue
 			}
@@ -34,9 +36,22 @@ func (a Admin) FailureCauses(ctx context.Context, host string) (causes []string,
 				break // the others exit without it
 			}
 		}
+		if len(causes) == 0 {
+			add("the kubelet", readKubeletError(ctx, c, configured))
+		}
 		return err
 	})
 	return causes, err
+}
+
+// readKubeletError explains a kubelet that runs, and whose Node is not Ready. The event of one that has crashed has its error.
+func readKubeletError(ctx context.Context, c *session, since time.Time) string {
+	var r Running
+	if r.readServices(ctx, c) != nil || r.readKubernetes(ctx, c) != nil || !r.KubeletUp || r.Kubernetes.Ready || r.Kubernetes.Unregistered {
+		return ""
+	}
+	log, _ := readLog(ctx, c, string(Kubelet), logTail) // the failure is reported without it
+	return findCommonestError(log, since)
 }
 
 // Redact removes the values of the node's active config from a message of Kubernetes about the node, and shortens it.

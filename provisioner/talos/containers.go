@@ -134,6 +134,15 @@ func (p staticPod) readExit(ctx context.Context, c *session, containers []*machi
 	return latest
 }
 
+// readRecentExit also returns a crash of the last minute if the container runs again, as it does for moments in a crash loop.
+func (p staticPod) readRecentExit(ctx context.Context, c *session, containers []*machine.ContainerInfo) containerExit {
+	stopped := slices.DeleteFunc(slices.Clone(containers), func(o *machine.ContainerInfo) bool { return o.GetStatus() == containerRunning })
+	if exit := p.readExit(ctx, c, stopped); time.Since(exit.at) < time.Minute && findLastLine(exit.log, fatalLine) != "" {
+		return exit
+	}
+	return p.readExit(ctx, c, containers)
+}
+
 // readCrash describes a pod that has exited with a fatal error. It needs no API server, without which Talos cannot refresh the
 // status of any pod.
 func (p staticPod) readCrash(ctx context.Context, c *session, containers []*machine.ContainerInfo) (PodEffect, bool) {

@@ -4,26 +4,42 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/cosi-project/runtime/pkg/resource"
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-type oneContainer struct {
+const webPod = "default/web-node-01"
+
+// webContainers has a container of webPod in each of some states. Each has logged a fatal error.
+type webContainers struct {
 	machine.UnimplementedMachineServiceServer
-	container *machine.ContainerInfo
+	states []string
+	logged time.Time
 }
 
-func (s oneContainer) Containers(context.Context, *machine.ContainersRequest) (*machine.ContainersResponse, error) {
-	return &machine.ContainersResponse{Messages: []*machine.Container{{Containers: []*machine.ContainerInfo{s.container}}}}, nil
+func (s webContainers) Containers(context.Context, *machine.ContainersRequest) (*machine.ContainersResponse, error) {
+	list := &machine.Container{}
+	for _, state := range s.states {
+		list.Containers = append(list.Containers, &machine.ContainerInfo{PodId: webPod, Name: "web", Status: state})
+	}
+	return &machine.ContainersResponse{Messages: []*machine.Container{list}}, nil
 }
 
-func TestTheOutdatedStatusOfARunningStaticPodIsNoCrash(t *testing.T) {
-	t.Parallel()
-	const id = "default/web-node-01"
-	name, pod, status := k8s.NewNodename(k8s.NamespaceName, k8s.NodenameID), k8s.NewStaticPod(k8s.NamespaceName, "web"), k8s.NewStaticPodStatus(k8s.NamespaceName, id)
+func (s webContainers) Logs(_ *machine.LogsRequest, stream machine.MachineService_LogsServer) error {
+	return stream.Send(&common.Data{Bytes: []byte(s.logged.Format(time.RFC3339Nano) + " stderr F Error: no kind\n")})
+}
+
+// startWebNode returns the client of a node on which the status of webPod says that it has crashed.
+func startWebNode(t *testing.T, containers webContainers) talos.Admin {
+	t.Helper()
+	name, pod, status := k8s.NewNodename(k8s.NamespaceName, k8s.NodenameID), k8s.NewStaticPod(k8s.NamespaceName, "web"), k8s.NewStaticPodStatus(k8s.NamespaceName, webPod)
 	name.TypedSpec().Nodename = "node-01"
 	if err := errors.Join(
 		yaml.Unmarshal([]byte("{metadata: {name: web}, spec: {containers: [{name: web}]}}"), &pod.TypedSpec().Pod),
@@ -31,12 +47,26 @@ func TestTheOutdatedStatusOfARunningStaticPodIsNoCrash(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
+	node := &fake{ca: newCA(t), resources: []resource.Resource{name, pod, status}, machine: containers}
+	return adminOf(t, node.ca, node.start(t))
+}
+
+func TestTheOutdatedStatusOfARunningStaticPodIsNoCrash(t *testing.T) {
+	t.Parallel()
 	for state, crashed := range map[string]bool{"CONTAINER_RUNNING": false, "CONTAINER_EXITED": true} {
-		node := &fake{ca: newCA(t), resources: []resource.Resource{name, pod, status}}
-		node.machine = oneContainer{container: &machine.ContainerInfo{PodId: id, Name: "web", Status: state}}
-		effects, err := adminOf(t, node.ca, node.start(t)).Effects(t.Context(), "127.0.0.1")
+		effects, err := startWebNode(t, webContainers{states: []string{state}}).Effects(t.Context(), "127.0.0.1")
 		if got := effects.Pods["default/web"]; err != nil || got.Restarts != 2 || (got.Exit != "") != crashed {
 			t.Errorf("%s: %+v, %v", state, got, err)
+		}
+	}
+}
+
+func TestTheCauseOfACrashLoopIsFoundWhileItsContainerRunsAgain(t *testing.T) {
+	t.Parallel()
+	for age, want := range map[time.Duration]int{0: 1, time.Hour: 0} {
+		containers := webContainers{states: []string{"CONTAINER_EXITED", "CONTAINER_RUNNING"}, logged: time.Now().Add(-age)}
+		if causes, err := startWebNode(t, containers).FailureCauses(t.Context(), "127.0.0.1"); err != nil || len(causes) != want {
+			t.Errorf("a crash %s ago gives %q, %v", age, causes, err)
 		}
 	}
 }

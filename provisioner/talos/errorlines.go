@@ -2,6 +2,7 @@ package talos
 
 import (
 	"cmp"
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strconv"
@@ -39,6 +40,25 @@ func findLastLine(log string, wanted *regexp.Regexp) string {
 		}
 	}
 	return ""
+}
+
+// findCommonestError reads the kubelet's JSON log. A sound kubelet logs errors too, but retries most often what it needs.
+func findCommonestError(log string, since time.Time) (commonest string) {
+	counts := map[string]int{}
+	for line := range strings.Lines(log) {
+		var entry struct {
+			Milliseconds float64 `json:"ts"`
+			Msg, Err     string
+		}
+		if json.Unmarshal([]byte(line), &entry) != nil || entry.Err == "" || time.UnixMilli(int64(entry.Milliseconds)).Before(since) {
+			continue
+		}
+		message := entry.Msg + ": " + entry.Err
+		if counts[message]++; counts[message] >= counts[commonest] {
+			commonest = message
+		}
+	}
+	return commonest
 }
 
 // extractMessage drops the time, the source and the escapes of a log line.

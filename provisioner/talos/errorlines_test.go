@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 // errorLogs have the forms of the logs of a real node, and their last errors.
@@ -44,4 +45,15 @@ func FuzzLastError(f *testing.F) {
 			t.Errorf("got %q", got)
 		}
 	})
+}
+
+func TestAKubeletIsExplainedByWhatItRepeatsSinceItsConfig(t *testing.T) {
+	t.Parallel()
+	log := strings.Repeat(`{"ts":1000.5,"msg":"Earlier","err":"hunter2"}`+"\n", 3) +
+		strings.Repeat(`{"ts":3000.5,"msg":"Attempting to register node"}`+"\n", 3) +
+		strings.Repeat(`{"ts":3000.5,"msg":"Unable to register node","err":"forbidden"}`+"\n", 2) +
+		`{"ts":4000,"msg":"Failed to ensure state","err":"permission denied"}`
+	if got := findCommonestError(log, time.Unix(2, 0)); got != "Unable to register node: forbidden" {
+		t.Errorf("got %q", got)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -12,15 +13,17 @@ import (
 func (n *node) readCauses(ctx context.Context, host string) string {
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
 	defer cancel()
-	causes, _ := n.r.talos.FailureCauses(ctx, host) // the failure is reported without them
-	if len(causes) > 0 {
-		return "; " + strings.Join(causes, "; ")
-	}
+	causes, _ := n.r.talos.FailureCauses(ctx, host)             // the failure is reported without them
+	ctx, cancel = context.WithTimeout(ctx, n.r.o.Timeouts.Poll) // the API server may be what has failed, and the rollback is waiting
+	defer cancel()
 	status, _ := n.readNodeStatus(ctx)
 	if reason := n.r.quoteRedacted(ctx, host, status.NotReady); reason != "" {
-		return "; its Node is not Ready" + reason
+		causes = slices.Insert(causes, 0, "its Node is not Ready"+strings.TrimSuffix(reason, "."))
 	}
-	return ""
+	if len(causes) == 0 {
+		return ""
+	}
+	return "; " + strings.Join(causes, "; ")
 }
 
 // addCauses completes the failure of a node that keeps its change.
