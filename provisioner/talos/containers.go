@@ -143,20 +143,20 @@ func (p staticPod) readRecentExit(ctx context.Context, c *session, containers []
 	return p.readExit(ctx, c, containers)
 }
 
-// readCrash describes a pod that has exited with a fatal error. It needs no API server, without which Talos cannot refresh the
+func (p staticPod) needsAPIServer() bool {
+	return p.Metadata.Name == string(Scheduler) || p.Metadata.Name == string(ControllerManager)
+}
+
+// describeCrash is for a pod that has exited with a fatal error. It needs no API server, without which Talos cannot refresh the
 // status of any pod.
-func (p staticPod) readCrash(ctx context.Context, c *session, containers []*machine.ContainerInfo) (PodEffect, bool) {
-	exit := p.readExit(ctx, c, containers)
-	if findLastLine(exit.log, fatalLine) == "" {
-		return PodEffect{}, false
-	}
+func (p staticPod) describeCrash(ctx context.Context, c *session, containers []*machine.ContainerInfo, exit containerExit) PodEffect {
 	crash := PodEffect{Containers: exit.container.GetId(), Exit: "a fatal error"}
 	for _, sandbox := range containers {
 		if sandbox.GetId() == p.id {
 			crash.Restarts = countRestarts(ctx, c, sandbox, exit.container.GetName())
 		}
 	}
-	return crash, true
+	return crash
 }
 
 // countRestarts reads the names of a container's logs, which the kubelet numbers by restart (Kubernetes'

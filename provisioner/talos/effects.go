@@ -96,10 +96,15 @@ func (e *Effects) readPods(ctx context.Context, c *session) error {
 		} else if r.Role != "controlplane" {
 			pod = podOfContainers(p.id, p.podDefinition, containers)
 		}
-		if crash, found := p.readCrash(ctx, c, containers); found {
+		exit := p.readExit(ctx, c, containers)
+		switch {
+		case p.needsAPIServer() && apiOutage.MatchString(findLastError(exit.log)):
+			pod.Ready, pod.Exit = false, "" // an API server may be Ready a minute before it serves
+		case findLastLine(exit.log, fatalLine) != "":
+			crash := p.describeCrash(ctx, c, containers, exit)
 			crash.Exit = cmp.Or(pod.Exit, crash.Exit) // only the status has an exit code
 			pod = crash
-		} else if podOfContainers(p.id, p.podDefinition, containers).Ready {
+		case podOfContainers(p.id, p.podDefinition, containers).Ready:
 			pod.Exit = "" // it runs again, and its status is up to 15 seconds old
 		}
 		pod.Definition = p.digest
