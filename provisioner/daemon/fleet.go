@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -125,6 +126,9 @@ func (d *Daemon) Reload(context.Context) error {
 	d.mu.Lock()
 	src, l := d.src, d.leading
 	d.reloads++
+	if d.generation.Tree != nil && d.generation.Commit == nil { // its ID leaves out the patches, so the last comparison may be outdated
+		d.generation.Loaded = time.Now().UTC()
+	}
 	for name := range d.comparisons { // a patch beside the inventory's folder may have changed
 		d.changes[name]++
 	}

@@ -51,6 +51,12 @@ func TestAnOldResultIsNeverShownAsCurrent(t *testing.T) {
 		"leading again":        {func(d *Daemon) { d.leading = &leading{} }, "Unknown  Synced"},
 		"probes disabled":      {func(d *Daemon) { d.settings.ProbeInterval = 0 }, "Unknown  Synced"},
 		"a new inventory":      {func(d *Daemon) { d.generation.Loaded = time.Now() }, "Healthy On Unknown"},
+		"a reload": {func(d *Daemon) {
+			l := d.leading
+			d.leading = nil // it has no controller to tell
+			_ = d.Reload(t.Context())
+			d.leading = l
+		}, "Healthy On Unknown"},
 		"an old comparison":    {compared(func(c *web.Comparison) { c.Time = time.Now().Add(-time.Hour) }), "Healthy On Unknown"},
 		"upgraded by hand":     {compared(func(c *web.Comparison) { c.Running[0].TalosVersion = "v1.13.9" }), "Healthy On Unknown"},
 		"partly compared":      {compared(func(c *web.Comparison) { c.Running[0].Partial = true }), "Healthy On Unknown"},
