@@ -156,6 +156,9 @@ func (r *Runner) returnToService(ctx context.Context, s Survey, m Machine, resul
 		found = r.probeCordoned(ctx, m)
 	}
 	if len(found) > 0 {
+		if m.Held == "" && m.Last.Config != "" && m.Last.isUnconfirmed(m.Running) {
+			found[0].Hint = "it runs a config that was never confirmed; once that is reverted or fixed, `provision config apply --cluster NAME` repairs it"
+		}
 		if ours || m.Last.Cordoned {
 			result.Findings = append(result.Findings, found[0].in(r.o.Cluster))
 		}

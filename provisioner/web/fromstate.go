@@ -70,12 +70,13 @@ func UpgradesOf(s *store.Store) ([]UpgradeInfo, error) {
 	infos := make([]UpgradeInfo, 0, len(clusters))
 	for cluster := range clusters {
 		var run struct {
-			ID       string    `json:"run"`
-			Software string    `json:"software"`
-			Target   string    `json:"target"`
-			Started  time.Time `json:"started"`
-			Finished time.Time `json:"finished"`
-			Stopped  string    `json:"stopped"`
+			ID        string    `json:"run"`
+			Software  string    `json:"software"`
+			Target    string    `json:"target"`
+			Started   time.Time `json:"started"`
+			Finished  time.Time `json:"finished"`
+			Stopped   string    `json:"stopped"`
+			Withdrawn bool      `json:"withdrawn"`
 		}
 		if found, err := s.UpgradeRun(cluster, &run); err != nil {
 			return nil, err
@@ -83,7 +84,7 @@ func UpgradesOf(s *store.Store) ([]UpgradeInfo, error) {
 			continue
 		}
 		infos = append(infos, UpgradeInfo{
-			ID: run.ID, Cluster: cluster, Software: run.Software, Target: run.Target, Started: run.Started, Finished: run.Finished, Stopped: run.Stopped,
+			ID: run.ID, Cluster: cluster, Software: run.Software, Target: run.Target, Started: run.Started, Finished: run.Finished, Stopped: run.Stopped, Withdrawn: run.Withdrawn,
 			Nodes: nodes[runKey{cluster, run.ID}], // earlier runs may have left records of other nodes
 		})
 	}

@@ -60,6 +60,13 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 			},
 			summary{Status: web.ConditionProgressing},
 		},
+		"a cordoned node with a reverted config": {
+			func(f *condition.Facts) {
+				f.Rollout = web.UpgradeInfo{ID: "u1", Software: "config", Finished: f.Now, Withdrawn: true}
+				f.Rollout.Nodes = []web.UpgradeNode{{Node: "n1", State: "Verifying", Cordoned: true, Since: f.Now}}
+			},
+			summary{web.ConditionDegraded, []string{web.BlockerCordoned}, "provision config apply --cluster prod"},
+		},
 		"a running job's cordon": {
 			func(f *condition.Facts) {
 				f.Rollout = web.UpgradeInfo{Active: true, Nodes: []web.UpgradeNode{{Node: "n1", Cordoned: true}}}

@@ -102,7 +102,18 @@ func cordons(f Facts) []web.Blocker {
 	if b.Message = wording.FoldNames(b.Nodes) + ": cordoned by provision"; !f.Rollout.IsStopped() {
 		b.Hint = "a node is only uncordoned when it is healthy and not on hold"
 	}
+	if b.Run != "" && f.leftRevertedConfig() {
+		b.Hint, b.Command = "it still runs the config that was reverted, and needs the current one", f.command("config apply")
+	}
 	return []web.Blocker{b}
+}
+
+// leftRevertedConfig reports whether a withdrawn rollout has left a node that has booted its config.
+func (f Facts) leftRevertedConfig() bool {
+	u := f.Rollout
+	return u.Withdrawn && rollout.Of(u.Software).Configures && slices.ContainsFunc(u.Nodes, func(n web.UpgradeNode) bool {
+		return n.Cordoned && (n.State == string(upgrade.Verifying) || n.Message == string(upgrade.VerdictNotReady))
+	})
 }
 
 func failingBackup(f Facts) []web.Blocker {

@@ -47,7 +47,9 @@ func (r *Runner) nodeFindings(m machine, stops []upgrade.Version) []upgrade.Find
 			found = append(found, variant(f, upgrade.ScopeRun, "tag the image with the release that it runs, as "+example+" or "+example+"@sha256:DIGEST, "+
 				"both in the inventory and with `talosctl edit machineconfig --nodes "+m.Host+"`"))
 		case versions.Downgrade:
-			found = append(found, upgrade.Find(upgrade.CodeKubernetesDowngrade, m.Name, "its %s is %s, which is newer than %s", c, v, r.o.Target))
+			f := upgrade.Find(upgrade.CodeKubernetesDowngrade, m.Name, "its %s is %s, which is newer than %s", c, v, r.o.Target)
+			f.Hint = "Kubernetes cannot be downgraded, so an upgrade that has begun must be finished: set kubernetesVersion, or --kubernetes, to " + v.String() + " or newer"
+			found = append(found, f)
 		default:
 			found = slices.Concat(found, optionFindings(m.Name, c, spec, v, r.o.Target), r.pinFindings(m, c, stops))
 		}
