@@ -226,15 +226,25 @@ func (d *Daemon) retryLater(r *requestedUpgrade, err error) {
 	d.wait(r, err, until)
 }
 
+// listObstacles returns the findings of a blocked plan, or that of the hold that has stopped a node's turn.
+func listObstacles(problem error) []web.Obstacle {
+	var stop interface{ Finding() upgrade.Finding }
+	if errors.As(problem, &stop) {
+		f := stop.Finding()
+		return []web.Obstacle{{Code: string(f.Code), Nodes: []string{f.Node}, Text: f.Node + ": " + f.Text, Hint: f.Hint}}
+	}
+	blocked, _ := errors.AsType[blockedPlan](problem)
+	return cluster.Summary(blocked.plan).Findings
+}
+
 // wait lets an upgrade wait for the end of a problem, or else for its window, and announces a new reason.
 func (d *Daemon) wait(r *requestedUpgrade, problem error, until time.Time) {
 	state, why := lifecycle.Pending, waitsForWindow
 	if problem != nil {
 		state, why = lifecycle.Held, waitsForProblem+problem.Error()
 	}
-	blocked, _ := errors.AsType[blockedPlan](problem)
 	d.mu.Lock()
-	r.problem, r.obstacles = fault.Text(problem), cluster.Summary(blocked.plan).Findings
+	r.problem, r.obstacles = fault.Text(problem), listObstacles(problem)
 	isNew := r.waits != why
 	r.waits, r.backoff.until = why, until
 	d.mu.Unlock()

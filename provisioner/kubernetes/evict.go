@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,7 +52,8 @@ func (c *Cluster) evict(ctx context.Context, pod *corev1.Pod, o DrainOptions, lo
 				// A budget forbids the eviction. Or the whole namespace is being deleted, and the pod
 				// with it.
 				pause = o.Retry
-				log.add("pod %s cannot be evicted yet; retrying in %v: %v", nameOf(pod), o.Retry, err)
+				budget, _ := apierrors.StatusCause(err, policyv1.DisruptionBudgetCause)
+				log.add("pod %s cannot be evicted yet; retrying in %v: %s", nameOf(pod), o.Retry, cmp.Or(budget.Message, err.Error()))
 			default:
 				return err
 			}

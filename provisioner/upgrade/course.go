@@ -136,7 +136,7 @@ func (n *node) awaitFit(ctx context.Context) error {
 		return err
 	}
 	return n.awaitUnlessReverted(ctx, func(ctx context.Context) error {
-		if err := n.r.awaitHealthy(ctx, n.record); err != nil {
+		if err := n.awaitHealthy(ctx); err != nil {
 			return err
 		}
 		return n.checkAfter(ctx)

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 
 	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -39,9 +40,23 @@ func drain(ctx context.Context, n *node) (transition, error) {
 	if n.record.KubernetesName == "" {
 		return transition{State: Drained, Message: "the drain was skipped"}, nil
 	}
-	message, err := n.object().Drain(ctx, n.r.o.Timeouts.Drain,
-		func(message string) error { return n.enterStep(ctx, stepDraining, message, nil) },
-		func(line string) { n.r.o.Line(n.record.Node, line) })
+	var message string
+	evict := func(ctx context.Context) (err error) {
+		message, err = n.object().Drain(ctx, n.r.o.Timeouts.Drain,
+			func(message string) error { return n.enterStep(ctx, stepDraining, message, nil) },
+			func(line string) { n.r.o.Line(n.record.Node, line) })
+		return err
+	}
+	// A budget may delay evictions for minutes, and a hold or a revert must stop them.
+	var objection error
+	cordoned := *n // the drain changes the record
+	stopped, err := n.r.awaitUnless(ctx, evict, n.r.o.Timeouts.Poll, func(ctx context.Context) bool {
+		objection = cordoned.objection(ctx)
+		return errors.As(objection, new(*heldError)) || errors.As(objection, new(refusedError))
+	})
+	if stopped {
+		return n.stopFor(ctx, objection)
+	}
 	if err != nil && !lifecycle.IsStoreError(err) {
 		err = Failure(VerdictDrain, "%w", err)
 	}

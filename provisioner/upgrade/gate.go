@@ -83,27 +83,22 @@ func (r *Runner) await(ctx context.Context, look func() (found []Finding, wait b
 }
 
 // awaitHealthy waits until the cluster is healthy after the upgrade of a node.
-func (r *Runner) awaitHealthy(ctx context.Context, record Record) error {
-	node, deadline := record.Node, time.Now().Add(r.o.Timeouts.Gate)
-	for told := false; ; told = true {
-		found, err := r.unhealthy(ctx, node)
+func (n *node) awaitHealthy(ctx context.Context) error {
+	n.told, n.toldAt = "", time.Time{}
+	for deadline := time.Now().Add(n.r.o.Timeouts.Gate); ; {
+		found, err := n.r.unhealthy(ctx, n.record.Node)
 		if err != nil {
 			return err
 		}
 		if len(found) == 0 {
-			return r.tellSkips(ctx)
+			return n.r.tellSkips(ctx)
 		}
-		if late := time.Now().After(deadline); late && record.Repair {
+		if late := time.Now().After(deadline); late && n.record.Repair {
 			return Failure(VerdictUnfit, "the repair was applied, but has not helped: %s", textOf(found))
 		} else if late {
 			return Failure(VerdictUnfit, "the change was applied, but the cluster is not healthy: %s", textOf(found))
 		}
-		if !told {
-			if err := r.announce(ctx, []Record{r.recordOf(node)}, "waiting: "+textOf(found)+until(deadline)); err != nil {
-				return err
-			}
-		}
-		if err := clock.Sleep(ctx, r.o.Timeouts.Poll); err != nil {
+		if err := n.bide(ctx, textOf(found), deadline); err != nil {
 			return err
 		}
 	}

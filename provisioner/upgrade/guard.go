@@ -19,6 +19,9 @@ func (h *heldError) Error() string {
 }
 func (h *heldError) Unwrap() error { return ErrParked }
 
+// Finding lets the daemon name the command that releases the node.
+func (h *heldError) Finding() Finding { return Find(CodeHeld, h.node, "%s", h.by).in(h.cluster) }
+
 // requireNotHeld reads the holds anew.
 func (r *Runner) requireNotHeld(ctx context.Context, node string) error {
 	members, err := r.o.Members(ctx)
@@ -153,7 +156,7 @@ func (n *node) giveBack(ctx context.Context, objection error) (transition, error
 	}
 	n.over = true
 	if held, ok := errors.AsType[*heldError](objection); ok {
-		return heldFor([]Finding{Find(CodeHeld, held.node, "%s", held.by).in(held.cluster)}), nil
+		return heldFor([]Finding{held.Finding()}), nil
 	}
 	refused, is := errors.AsType[refusedError](objection)
 	if !is || refused.Code != approval.CodeExcluded && !errors.Is(refused, ErrParked) {

@@ -89,17 +89,21 @@ func (k kube) checkCordons(b *box) {
 }
 
 func (k kube) Drain(ctx context.Context, node string, _ time.Duration, progress func(string)) error {
-	return k.do(ctx, "Drain", node, func() error {
+	errStuck := errors.New("timed out")
+	err := k.do(ctx, "Drain", node, func() error {
 		b := k.box(node)
 		if b.installs > 0 && b.staged != "" {
 			k.blame("%s is drained after its installation", b.Name)
 		}
 		if b.fault == drainStuck || b.crashing() == badKubelet { // without a kubelet, no pod ends
-			progress("evicting default/web-0")
-			return errors.New("timed out")
+			return errStuck
 		}
 		return nil
 	})
+	if errors.Is(err, errStuck) {
+		progress("evicting default/web-0")
+	}
+	return err
 }
 
 // Attached simulates a driver that takes a while to detach the volumes of deleted pods.

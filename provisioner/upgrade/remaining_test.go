@@ -43,6 +43,8 @@ func TestTheEstimateFollowsTheMeasuredPaceAndIgnoresAPause(t *testing.T) {
 		var expected []time.Time
 		w.onCall = func(name, _ string) {
 			if name == "Drain" {
+				w.mu.Unlock() // holds are read meanwhile
+				defer w.mu.Lock()
 				time.Sleep(20 * time.Minute) // four times what the plan assumes
 				expected = append(expected, w.run.Remaining.Time.Add(time.Duration(w.run.Remaining.MinutesLeft(w.run.Remaining.Time))*time.Minute))
 			}

@@ -19,15 +19,19 @@ const quietPolls = 6
 // generatedName matches what differs with each attempt of a probe: the sandbox, the pod and the source port.
 var generatedName = regexp.MustCompile(`[0-9a-f]{12,}|provision-probe-[\w-]+|:\d{5}->`)
 
-// announceWait says what the node is waited for, if that is news.
+// announceWait stores what the node is waited for, if that is news.
 func (n *node) announceWait(ctx context.Context, problem string, deadline time.Time) error {
 	n.problem = problem
+	if problem == "" && n.told != "" {
+		n.told = ""
+		return n.enterStep(ctx, step(n.record.Step), "checking that it stays healthy"+until(deadline), nil)
+	}
 	gist := generatedName.ReplaceAllString(problem, "")
 	if gist == "" || gist == n.told || time.Since(n.toldAt) < quietPolls*n.r.o.Timeouts.Poll {
 		return nil
 	}
 	n.told, n.toldAt = gist, time.Now()
-	return n.r.announce(ctx, []Record{n.record}, "waiting: "+problem+until(deadline))
+	return n.enterStep(ctx, step(n.record.Step), "waiting: "+problem+until(deadline), nil)
 }
 
 // bide announces a wait, and sleeps until the next look.
@@ -46,23 +50,29 @@ func (r *Runner) isReverted(ctx context.Context, record Record) bool {
 // awaitUnlessReverted fails a wait for a changed node as soon as the inventory takes the change back, so that the repair can
 // begin (I24). A sound node gets a tenth of the verify timeout to finish its turn.
 func (n *node) awaitUnlessReverted(ctx context.Context, wait func(context.Context) error) error {
-	waiting, cancel := context.WithCancelCause(ctx)
-	var watcher sync.WaitGroup
-	defer watcher.Wait()
-	defer cancel(nil)
-	limits, record := n.r.o.Timeouts, n.record
-	watcher.Go(func() {
-		for pause := limits.Verify / 10; clock.Sleep(waiting, pause) == nil; pause = limits.Poll {
-			if n.r.isReverted(waiting, record) {
-				cancel(rolloutapi.ErrReverted)
-			}
-		}
-	})
+	record := n.record
 	n.problem = ""
-	err := wait(waiting)
-	if err == nil || ctx.Err() != nil || waiting.Err() == nil || lifecycle.IsStoreError(err) {
+	reverted, err := n.r.awaitUnless(ctx, wait, n.r.o.Timeouts.Verify/10, func(ctx context.Context) bool { return n.r.isReverted(ctx, record) })
+	if !reverted {
 		return err
 	}
 	text := strings.TrimSuffix(rolloutapi.ErrReverted.Error()+": "+n.problem, ": ")
 	return &failure{verdict: VerdictNotReady, err: errors.New(text), hint: resumeHint + " ends the rollout, unless the daemon has done so"}
+}
+
+// awaitUnless ends a wait as soon as it is pointless, which another goroutine asks at each poll after a delay.
+func (r *Runner) awaitUnless(ctx context.Context, wait func(context.Context) error, delay time.Duration, pointless func(context.Context) bool) (ended bool, _ error) {
+	waiting, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel()
+	watcher.Go(func() {
+		for pause := delay; clock.Sleep(waiting, pause) == nil; pause = r.o.Timeouts.Poll {
+			if pointless(waiting) {
+				cancel()
+			}
+		}
+	})
+	err := wait(waiting)
+	return err != nil && ctx.Err() == nil && waiting.Err() != nil && !lifecycle.IsStoreError(err), err
 }

@@ -61,12 +61,20 @@ func (n Node) Drain(ctx context.Context, timeout time.Duration, tell func(string
 	if err := tell("draining " + n.Name + Until(time.Now().Add(timeout))); err != nil {
 		return "", err
 	}
+	counts := map[string]int{}
 	for deadline := time.Now().Add(timeout); ; {
 		var last string
+		var errTell error
 		err := n.API.Drain(ctx, n.Name, time.Until(deadline), func(text string) {
 			last = text
 			line(text)
+			if counts[text]++; counts[text] == 2 && errTell == nil { // only a refused eviction is repeated
+				errTell = tell("draining " + n.Name + ": " + text + Until(deadline))
+			}
 		})
+		if errTell != nil {
+			return "", errTell
+		}
 		if err == nil {
 			return n.awaitDetached(ctx, deadline, tell)
 		}

@@ -1,0 +1,67 @@
+package upgrade_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+func TestAHoldOrARevertEndsABlockedDrain(t *testing.T) {
+	t.Parallel()
+	for _, held := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 1, "v1.13.4")
+			o := w.options("v1.13.9")
+			w.boxes["w-1"].fault = drainStuck
+			o.Canary = []string{"w-1"}
+			decided, listMembers := time.Now().Add(time.Minute), o.Members
+			o.Members = func(ctx context.Context) ([]upgrade.Member, error) {
+				members, err := listMembers(ctx)
+				for i, m := range members {
+					if held && m.Name == "w-1" && time.Now().After(decided) {
+						members[i].Held = "it is on hold"
+					}
+				}
+				return members, err
+			}
+			o.Wanted = func(context.Context, upgrade.Record) error {
+				if !held && time.Now().After(decided) {
+					return errors.New("reverted")
+				}
+				return nil
+			}
+			_, err := w.carryOut(func() (*upgrade.Runner, error) { return upgrade.New(o) })
+			if late := time.Since(decided); errors.Is(err, upgrade.ErrFailed) || late > 10*time.Second || w.boxes["w-1"].k.Unschedulable != held {
+				t.Errorf("held %t: the run ended %s later with %v", held, late, err)
+			}
+			var stop interface{ Finding() upgrade.Finding }
+			if held && (!errors.As(err, &stop) || stop.Finding().Code != upgrade.CodeHeld) {
+				t.Errorf("the daemon cannot tell a hold from %v", err)
+			}
+			if !w.said("default/web-0") {
+				t.Error("no event names the pod that blocks the drain")
+			}
+		})
+	}
+}
+
+func TestTheRecordOfANodeSaysWhatItIsWaitedFor(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		x, o := quickChange(t, 1)
+		x.wanted = modelConfig{late: "proxy"}
+		var message string
+		x.fails = func(probe string, at moment) bool {
+			message = x.records["w-1"].Message
+			return probe == "pod" && at.changed
+		}
+		if _, err := x.run(o); !errors.Is(err, upgrade.ErrFailed) || !strings.Contains(message, "no sandbox") {
+			t.Errorf("the run ended with %v, and the record had said %q", err, message)
+		}
+	})
+}
