@@ -208,6 +208,8 @@ func (d *Daemon) announceEnd(r web.UpgradeRequest, result upgrade.Result, err er
 		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, withPending("every node runs "+target, result), nil)
 	case err == nil:
 		d.announce(r.Cluster, result.Run, lifecycle.Upgraded, "these nodes run "+target+": "+strings.ReplaceAll(r.Nodes, ",", ", "), nil)
+	case slices.ContainsFunc(result.Nodes, wasEndedByRevert):
+		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node was not healthy with a change that has been reverted, so the wait for it has ended", err)
 	case errors.Is(err, upgrade.ErrFailed) && r.Config:
 		d.announce(r.Cluster, result.Run, lifecycle.Failed, "a node has failed with its new machine config: commit a fix, which repairs it, or "+continueHint(kind, r.Cluster), err)
 	case errors.Is(err, upgrade.ErrFailed):

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -62,6 +63,33 @@ func TestTheRecordOfANodeSaysWhatItIsWaitedFor(t *testing.T) {
 		}
 		if _, err := x.run(o); !errors.Is(err, upgrade.ErrFailed) || !strings.Contains(message, "no sandbox") {
 			t.Errorf("the run ended with %v, and the record had said %q", err, message)
+		}
+	})
+}
+
+func TestAnEndedKubernetesUpgradeLeavesNoNodeVerifying(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w, k := newWorld(t, 1, 1, "v1.13.4"), kubernetesKind()
+		o := w.options("v1.13.4")
+		x := observe(w, &o)
+		w.onRecord = func(r upgrade.Record) {
+			if r.State == upgrade.Verifying {
+				w.killAt = w.calls + 1
+			}
+		}
+		if _, err := w.carryOut(func() (*upgrade.Runner, error) { return k.runner(w, o) }); !errors.Is(err, errKilled) {
+			t.Fatal(err)
+		}
+		x.reports = func(_ moment, r *talos.Running) { r.Ready = false }
+		w.dead = false
+		abandon(w, o)
+		runner, err := k.runner(w, o)
+		if err == nil {
+			_, err = runner.Uncordon(t.Context(), true)
+		}
+		if r := w.records["cp-1"]; err != nil || r.State != upgrade.Pending || !strings.Contains(r.Message, r.Target.String()) {
+			t.Errorf("%v: %+v", err, r)
 		}
 	})
 }

@@ -151,6 +151,11 @@ func (r Record) isOpen() bool { return r.Node != "" && (r.touched() || r.State =
 
 func (r *Runner) returnToService(ctx context.Context, s Survey, m Machine, result *Result) error {
 	ours := m.Kubernetes != nil && m.Kubernetes.Ours
+	if r.run.Software == SoftwareKubernetes && m.Last.State == Verifying && !ours { // no repair can follow, whatever its health
+		n := &node{r: r, record: m.Last}
+		message := "its rollout has ended, but Kubernetes cannot be downgraded: it keeps " + m.Last.part() + ", so finish the upgrade to that version"
+		return n.enter(ctx, transition{State: Pending, Message: message})
+	}
 	found := s.reasonsToStayCordoned(m)
 	if len(found) == 0 && ours {
 		found = r.probeCordoned(ctx, m)
