@@ -121,6 +121,12 @@ func (d *Daemon) Inventory(context.Context) (web.InventoryInfo, error) {
 	return info, nil
 }
 
+func (d *Daemon) countReloads() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.reloads
+}
+
 // Reload looks for a new inventory at once.
 func (d *Daemon) Reload(context.Context) error {
 	d.mu.Lock()

@@ -36,7 +36,8 @@ func (o *rolloutOp) isCorrected() bool {
 	defer g.Pin()()
 	run, err := o.d.lastRun(o.plan.Cluster)
 	// An exec: patch may print anything, so another config alone proves no correction. The ID of a folder leaves out its patches.
-	edited := g.ID != o.generation || o.plan.Withdrawn != "" || slices.ContainsFunc(o.result.Nodes, wasEndedByRevert)
+	reloaded := g.Commit == nil && o.d.countReloads() != o.reloads
+	edited := g.ID != o.generation || reloaded || o.plan.Withdrawn != "" || slices.ContainsFunc(o.result.Nodes, wasEndedByRevert)
 	if err != nil || !run.Follows || o.request.Config && !edited {
 		return false
 	}

@@ -22,7 +22,9 @@ type rolloutOp struct {
 	request web.UpgradeRequest
 	// generation is the ID of the inventory that it is planned with.
 	generation string
-	automatic  bool
+	// reloads is the count of the daemon at that time.
+	reloads   int
+	automatic bool
 	// plan is valid if isPlanned. It is made once, because upgrade remembers what it has observed for it.
 	plan      upgrade.Plan
 	isPlanned bool
@@ -46,7 +48,7 @@ func (d *Daemon) newRollout(ctx context.Context, r web.UpgradeRequest, by string
 		u.Follow(d.newestGeneration, automatic)
 	}
 	r.Digest = ""
-	return &rolloutOp{d: d, by: by, upgrade: u, request: r, generation: g.ID, automatic: automatic}, nil
+	return &rolloutOp{d: d, by: by, upgrade: u, request: r, generation: g.ID, reloads: d.countReloads(), automatic: automatic}, nil
 }
 
 // Plan implements operation.

@@ -196,3 +196,24 @@ func TestAControlPlaneThatIsLeftCordonedGoesBeforeTheOthersOrBlocksThem(t *testi
 		})
 	}
 }
+
+func TestI19APatchThatIsRevertedInAFolderDuringItsRollbackSuspendsNothing(t *testing.T) {
+	t.Parallel()
+	withDaemon(t, func(h *history) {
+		good, bad := h.newest(), h.newest()
+		bad.MachineConfig = cutOff + "/"
+		h.commit(bad)
+		if !h.await(func() bool { return h.said("waiting for the rollback") }) {
+			h.t.Fatal("no node is rolled back")
+		}
+		h.commits = h.commits[:len(h.commits)-1] // a folder keeps its ID when only a patch changes
+		h.commit(good)
+		if err := h.daemon.Reload(h.t.Context()); err != nil {
+			h.t.Fatal(err)
+		}
+		h.settle()
+		if left := h.blockers(); len(left) > 0 {
+			h.t.Errorf("%q are left", left)
+		}
+	})
+}
