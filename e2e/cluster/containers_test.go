@@ -29,6 +29,7 @@ func adopt(l *taloslab.Lab, c *taloslab.Cluster) {
 func TestAClusterOfContainersIsAdoptedAndGetsAConfigChange(t *testing.T) {
 	t.Parallel()
 	taloslab.Run(t, 20*time.Minute, func(l *taloslab.Lab) {
+		l.PodNetwork = true
 		c := l.StartCluster(taloslab.Spec{Name: "try", ControlPlanes: 1, Workers: 1, Containers: true})
 		controlPlane, worker := c.Nodes[0], c.Nodes[1]
 		adopt(l, c)
