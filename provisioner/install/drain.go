@@ -23,6 +23,8 @@ import (
 
 const noDrainHint = "--no-drain wipes it without evicting its pods"
 
+var errHeldInDrain = errors.New("it was put on hold during its drain")
+
 // mayRunPods is false if the node's own Talos reports that its Node is not Ready, or cannot be asked.
 func mayRunPods(m *observation.Machine) bool {
 	return m.System == observation.Configured && (m.Running.Kubernetes.Ready || m.Running.Err != nil)
@@ -75,6 +77,9 @@ func (n *node) drain(ctx context.Context, m *observation.Machine) error {
 	if n.guards.drained = err == nil; err == nil || lifecycle.IsStoreError(err) {
 		return err
 	}
+	if errors.Is(err, errHeldInDrain) {
+		return held(CauseHeld, "it was not wiped: %w", err)
+	}
 	return &Failure{
 		Cause: CauseGuard, Hold: true, Err: fmt.Errorf("it was not wiped: %w", err),
 		Hint: "check the PodDisruptionBudgets and volumes of its pods and retry; --drain-timeout gives them more time, and " + noDrainHint,
@@ -97,7 +102,20 @@ func (n *node) evict(ctx context.Context, object guard.Node, timeout time.Durati
 	if err != nil {
 		return err
 	}
-	message, err := object.Drain(ctx, timeout, n.tell, func(line string) { n.c.opts.Log.Info(line, "node", n.ID()) })
+	var message string
+	evict := func(ctx context.Context) (err error) {
+		message, err = object.Drain(ctx, timeout, n.tell, func(line string) { n.c.opts.Log.Info(line, "node", n.ID()) })
+		return err
+	}
+	// A budget may delay evictions for minutes, and a hold must stop them.
+	machine := n.machine
+	stopped, err := guard.AwaitUnless(ctx, evict, object.Poll, object.Poll, func(context.Context) bool {
+		hold, _ := machine.Held(n.c.opts.Store) // the next write reports an error of the state
+		return hold != nil
+	})
+	if stopped {
+		return errHeldInDrain
+	}
 	if err != nil {
 		return err
 	}

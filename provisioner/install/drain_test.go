@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -249,6 +250,26 @@ func TestI17ASilentNodeThatAnswersAgainPassesTheGuardsBeforeItsNextAttempt(t *te
 		_, err := g.run(g.start(), r)
 		if got := g.record("a/node-2"); err != nil || g.story() != "off" || got.Cause != string(CauseGuard) {
 			t.Errorf("%q, %v: %+v; want it held after one power-off", g.story(), err, got)
+		}
+	})
+}
+
+func TestI11AHoldStopsTheBlockedDrainOfAReinstallation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGuardedLab(t)
+		g.drainTakes = 4 * time.Minute
+		r, c := g.reinstall(1), g.start()
+		g.at("draining", func() {
+			time.AfterFunc(time.Minute, func() {
+				if err := machines.Hold(c.opts.Store, g.nodes[1], store.Hold{Reason: "a job must finish", By: "me", Since: time.Now()}); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+		_, err := g.run(c, r)
+		if got := g.record("a/node-2"); err != nil || g.story() != "cordon uncordon" || Cause(got.Cause) != CauseHeld {
+			t.Errorf("%q, %v: %+v", g.story(), err, got)
 		}
 	})
 }

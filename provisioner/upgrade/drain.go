@@ -50,7 +50,7 @@ func drain(ctx context.Context, n *node) (transition, error) {
 	// A budget may delay evictions for minutes, and a hold or a revert must stop them.
 	var objection error
 	cordoned := *n // the drain changes the record
-	stopped, err := n.r.awaitUnless(ctx, evict, n.r.o.Timeouts.Poll, func(ctx context.Context) bool {
+	stopped, err := guard.AwaitUnless(ctx, evict, n.r.o.Timeouts.Poll, n.r.o.Timeouts.Poll, func(ctx context.Context) bool {
 		objection = cordoned.objection(ctx)
 		return errors.As(objection, new(*heldError)) || errors.As(objection, new(refusedError))
 	})

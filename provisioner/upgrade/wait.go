@@ -5,12 +5,11 @@ import (
 	"errors"
 	"regexp"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
 // quietPolls is the least distance between two events of a wait.
@@ -52,27 +51,10 @@ func (r *Runner) isReverted(ctx context.Context, record Record) bool {
 func (n *node) awaitUnlessReverted(ctx context.Context, wait func(context.Context) error) error {
 	record := n.record
 	n.problem = ""
-	reverted, err := n.r.awaitUnless(ctx, wait, n.r.o.Timeouts.Verify/10, func(ctx context.Context) bool { return n.r.isReverted(ctx, record) })
+	reverted, err := guard.AwaitUnless(ctx, wait, n.r.o.Timeouts.Verify/10, n.r.o.Timeouts.Poll, func(ctx context.Context) bool { return n.r.isReverted(ctx, record) })
 	if !reverted {
 		return err
 	}
 	text := strings.TrimSuffix(rolloutapi.ErrReverted.Error()+": "+n.problem, ": ")
 	return &failure{verdict: VerdictNotReady, err: errors.New(text), hint: resumeHint + " ends the rollout, unless the daemon has done so"}
-}
-
-// awaitUnless ends a wait as soon as it is pointless, which another goroutine asks at each poll after a delay.
-func (r *Runner) awaitUnless(ctx context.Context, wait func(context.Context) error, delay time.Duration, pointless func(context.Context) bool) (ended bool, _ error) {
-	waiting, cancel := context.WithCancel(ctx)
-	var watcher sync.WaitGroup
-	defer watcher.Wait()
-	defer cancel()
-	watcher.Go(func() {
-		for pause := delay; clock.Sleep(waiting, pause) == nil; pause = r.o.Timeouts.Poll {
-			if pointless(waiting) {
-				cancel()
-			}
-		}
-	})
-	err := wait(waiting)
-	return err != nil && ctx.Err() == nil && waiting.Err() != nil && !lifecycle.IsStoreError(err), err
 }
