@@ -34,6 +34,8 @@ type will struct {
 	failedChange map[string]bool
 	// repairRun is the latest rollout that has begun to repair one of them.
 	repairRun string
+	// unconfirmed has the turn in which a machine has rebooted into another Talos, until that is confirmed.
+	unconfirmed map[*box]upgrade.Record
 	// reboots are those of automatic work, and savedReboots those before the backup.
 	reboots, savedReboots []reboot
 }
@@ -41,7 +43,7 @@ type will struct {
 func newWill() will {
 	return will{
 		orders: map[string]*order{}, shown: map[string]*shownPlan{}, turns: map[string]turn{},
-		since: map[objection]time.Time{}, died: map[*box]int{}, failedChange: map[string]bool{},
+		since: map[objection]time.Time{}, died: map[*box]int{}, unconfirmed: map[*box]upgrade.Record{}, failedChange: map[string]bool{},
 	}
 }
 
@@ -192,10 +194,22 @@ func (h *history) isGivenUp(b *box, j *job) bool {
 	return broken && h.will.orders[tagOf(j.request)] != nil && slices.Contains(j.excludedByGit, b.Name)
 }
 
+// revertsInterruptedUpgrade reports whether a turn leads back to the last confirmed version. I24 allows that after an
+// interruption as after a failure.
+func (h *history) revertsInterruptedUpgrade(r upgrade.Record) bool {
+	begun, unconfirmed := h.will.unconfirmed[h.boxes[r.Node]]
+	return unconfirmed && begun.Run != r.Run && h.run.Software == upgrade.SoftwareTalos && r.Target.Compare(begun.From) == 0
+}
+
 func (h *history) noteTurn(r upgrade.Record) {
 	h.noteAttempt(r)
-	if r.Repair && h.will.failedChange[r.Node] {
+	if r.Repair && (h.will.failedChange[r.Node] || h.revertsInterruptedUpgrade(r)) {
 		h.will.repairRun = r.Run
+	}
+	if r.State == upgrade.Upgraded {
+		delete(h.will.unconfirmed, h.boxes[r.Node])
+	} else if r.State == upgrade.Rebooting && h.run.Software == upgrade.SoftwareTalos {
+		h.will.unconfirmed[h.boxes[r.Node]] = r
 	}
 	if r.Disruption == upgrade.DisruptionRemoval && r.State == upgrade.Failed {
 		h.will.mayBeSuspended = true
