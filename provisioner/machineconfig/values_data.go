@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/talos-provision/provision/internal/input/secret"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -28,7 +29,7 @@ func (r *recipe) withoutSecretData(message string) string {
 	}
 	slices.SortFunc(texts, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) })
 	for _, text := range texts {
-		message = strings.ReplaceAll(message, text, hiddenName)
+		message = secret.Hide(message, text, hiddenName)
 	}
 	return message
 }

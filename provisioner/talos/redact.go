@@ -2,12 +2,15 @@ package talos
 
 import (
 	"encoding/base64"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/talos-provision/provision/internal/input/secret"
 )
 
 const (
@@ -39,9 +42,9 @@ type redactor struct {
 
 func newRedactor(config []byte) *redactor {
 	values := scalarsOf(config)
-	r := &redactor{harmless: map[string]bool{}, secret: map[string]bool{}}
+	r := &redactor{harmless: maps.Clone(generatedValues()), secret: map[string]bool{}}
 	for _, v := range values {
-		if v.harmless {
+		if v.harmless || generatedValues()[v.text] {
 			r.harmless[v.text] = true
 			continue
 		}
@@ -69,6 +72,8 @@ func newRedactor(config []byte) *redactor {
 func plain(value string) bool {
 	switch strings.ToLower(value) {
 	case "true", "false", "null", "none", "create":
+		return true
+	case "trace", "debug", "info", "warn", "warning", "error", "fatal": // log levels
 		return true
 	}
 	return false
@@ -133,7 +138,7 @@ var quoted = regexp.MustCompile("`[^`]*`|\"(?:[^\"\\\\]|\\\\.)*\"|'[^']*'")
 func (r *redactor) clean(text string) string {
 	text = keysOnly(printable(text)) // printable comes first, because it may remove characters inside of a value
 	for _, piece := range r.pieces {
-		text = strings.ReplaceAll(text, piece, hidden)
+		text = secret.Hide(text, piece, hidden)
 	}
 	text = quoted.ReplaceAllStringFunc(withoutCredentials(text), func(q string) string {
 		inner := q[1 : len(q)-1]

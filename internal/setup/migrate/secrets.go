@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/input/secret"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -63,11 +64,11 @@ func messageOf(n *node, err error) string {
 // hideSecrets replaces the values that Talos redacts, and logins in URLs.
 func (a *attempt) hideSecrets(text string) string {
 	const shortest = 4 // a shorter one would also be found in other words, which would give it away
-	for _, secret := range a.secrets() {
-		if len(secret) >= shortest {
-			text = strings.ReplaceAll(text, secret, "(hidden)")
+	for _, value := range a.secrets() {
+		if len(value) >= shortest {
+			text = secret.Hide(text, value, "(hidden)")
 		} else {
-			text = regexp.MustCompile(`(: ['"]?)`+regexp.QuoteMeta(secret)+`\b`).ReplaceAllString(text, "$1(hidden)")
+			text = regexp.MustCompile(`(: ['"]?)`+regexp.QuoteMeta(value)+`\b`).ReplaceAllString(text, "$1(hidden)")
 		}
 	}
 	return canonical.LoginInURL.ReplaceAllString(text, "://(hidden)@")
