@@ -34,7 +34,8 @@ func (p part) name() string {
 	return filepath.Base(p.file)
 }
 
-func (p part) isTemplate() bool { return filepath.Ext(p.file) == ".tmpl" }
+// isTemplate reports whether the part was filled in, which Location.isTemplate has decided.
+func (p part) isTemplate() bool { return p.refill != nil }
 
 // position returns where an entry stands in the file. The line is 0 if that is not known.
 func (o origin) position() (line, column int) {
