@@ -94,6 +94,7 @@ const (
 	RuleConfigLink     Rule = "config-link"
 	RuleConfigSubnets  Rule = "config-subnets"
 	RuleConfigPKI      Rule = "config-pki"
+	RuleConfigShared   Rule = "config-shared-secrets"
 	RuleConfigClient   Rule = "config-client-certificate"
 
 	RuleConfigUnfinished Rule = "config-unfinished"
@@ -245,6 +246,7 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigIncomplete, Error, "A machine config lacks a document or section that Kubernetes needs, such as a KubeAuthenticationConfig beside a KubeAPIServerConfig. A missing Node or RBAC authorizer is a warning, and so is a KubeAuthenticationConfig that lacks anonymous or that Talos ignores."},
 	{RuleConfigOverridden, Warning, "A value of a patch or a field of the inventory reaches no node, because a patch overrides or deletes it on every node that reads it."},
 	{RuleConfigPKI, Error, "The machine configs and talosconfig of a cluster do not share the same CA, or have a CA that is not a valid certificate."},
+	{RuleConfigShared, Warning, "Two clusters have the same cluster ID or CA. No node is installed into one of them that is not running yet."},
 	{RuleConfigClient, Warning, "The client certificate of a talosconfig has expired, expires within 30 days, is not valid for client authentication, or is from a retired CA."},
 	{RuleJobFile, Error, "The jobFile of a hook cannot be read, or is not a Job manifest."},
 	{RuleNotAllowed, Error, "An unverified commit references a program, Job, environment variable or host file that serve.git.allow does not list. Only the daemon reports this."},

@@ -13,7 +13,6 @@ import (
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -33,11 +32,15 @@ func (c *Controller) judgeJoining(ctx context.Context, plan *Plan, known *machin
 		return
 	}
 	staying := c.stayingControlPlanes(*plan, known)
-	var configs []machineconfig.Config
+	var running runningSecrets
 	var reading sync.WaitGroup // so that a silent control plane costs one timeout
-	reading.Go(func() { configs = c.readControlPlaneConfigs(ctx, staying) })
+	reading.Go(func() { running = c.readControlPlaneConfigs(ctx, staying) })
 	cluster, silent := c.readVersions(ctx, *plan, staying)
 	reading.Wait()
+	mayReplace := plan.request.AcceptDataLoss || !c.current().isInstalled(plan.Cluster, known)
+	if mayReplace && slices.ContainsFunc(plan.Nodes, PlanNode.installsControlPlane) {
+		running.rejected = false // those machines run a cluster that this one replaces
+	}
 	for i, p := range plan.Nodes {
 		if !p.getsConfig() {
 			continue
@@ -45,8 +48,9 @@ func (c *Controller) judgeJoining(ctx context.Context, plan *Plan, known *machin
 		if p = p.withVersions(cluster); p.getsConfig() && len(cluster.APIServers) == 0 && len(silent) > 0 {
 			p.Warnings = append(p.Warnings, "its Kubernetes and etcd versions were not compared with the cluster's, because they cannot be read from "+wording.FoldNames(silent))
 		}
-		plan.Nodes[i] = p.withSecrets(configs)
+		plan.Nodes[i] = p.withSecrets(running)
 	}
+	c.judgeSharedSecrets(plan, known, len(running.configs) > 0)
 }
 
 // withVersions only warns of the skew that the next upgrade ends. A commit may add a node and raise kubernetesVersion, and that
@@ -56,8 +60,7 @@ func (p PlanNode) withVersions(cluster versions.Cluster) PlanNode {
 	fault, refused := faults.First(versions.Unsupported, versions.Behind, versions.FarAhead, versions.EtcdFlags, versions.EtcdDowngrade)
 	if refused {
 		f := held(CauseMachineConfig, "its machine config would start %s", fault)
-		f.Hint, p.Destroys, p.MayBeInUse = versionsHint(fault, cluster), nil, false
-		return p.refuse(f)
+		return p.refuseConfig(f, versionsHint(fault, cluster))
 	}
 	if fault, differs := faults.First(versions.Ahead, versions.Downgrade); differs {
 		p.Warnings = append(p.Warnings, "its machine config starts "+fault.String())

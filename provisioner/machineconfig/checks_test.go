@@ -117,7 +117,7 @@ func TestEveryRuleAboutConfigsHasACase(t *testing.T) {
 	found := map[inventory.Rule]bool{ // they have their own tests
 		inventory.RuleConfigPKI: true, inventory.RuleConfigClient: true, inventory.RuleConfigUnfilled: true, inventory.RuleConfigCreate: true,
 		inventory.RuleConfigFirewall: true, inventory.RuleConfigTPM: true, inventory.RuleConfigExempt: true, inventory.RuleConfigInputs: true, inventory.RuleConfigUnchecked: true,
-		inventory.RuleConfigMissing: true, inventory.RuleConfigUnread: true, inventory.RuleConfigLimit: true,
+		inventory.RuleConfigMissing: true, inventory.RuleConfigUnread: true, inventory.RuleConfigLimit: true, inventory.RuleConfigShared: true,
 		inventory.RuleConfigRestricted: true, inventory.RuleConfigLacks: true, inventory.RuleConfigUnfinished: true,
 		inventory.RuleConfigManifest: true, inventory.RuleConfigEtcd: true, inventory.RuleConfigIncomplete: true, inventory.RuleConfigOverridden: true,
 	}

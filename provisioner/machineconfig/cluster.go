@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
@@ -86,14 +85,15 @@ func (c Cluster) Generate() (Files, error) {
 		}
 	}
 	for name, kind := range map[string]machine.Type{ControlPlaneFile: machine.TypeControlPlane, WorkerFile: machine.TypeWorker} {
+		var generated Config
 		provider, err := input.Config(kind)
 		if err == nil {
-			content[name], err = provider.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
+			generated, err = encodeGenerated(provider, bundle)
 		}
 		if err != nil {
 			return Files{}, fmt.Errorf("generate %s of %s: %w", name, c.Name, err)
 		}
-		content[name] = append(content[name], c.installerDocument(contract)...)
+		content[name] = append(slices.Clip(generated.Data()), c.installerDocument(contract)...)
 	}
 	talosconfig, err := input.Talosconfig()
 	if err != nil {

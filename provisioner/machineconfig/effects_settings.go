@@ -184,10 +184,3 @@ func (s side) nodeName(hostname string) string {
 	}
 	return strings.ToLower(hostname)
 }
-
-// secretRule returns the row for a secret. Of a list, the first item counts: a worker has the CA of Kubernetes only as
-// its first accepted one.
-func secretRule(key string) rule {
-	value := func(s side) string { return strings.Join(strings.Fields(append(texts(s.first(key)), "")[0]), "") }
-	return rule{keys: key, when: otherValue(value), breaks: breaksSecrets, source: "secrets/root.go"}
-}

@@ -359,6 +359,4 @@ var breakingRules = append([]rule{
 
 	{keys: "machine.type", when: otherRole, breaks: breaksRole, source: "k8s/control_plane.go"},
 	{keys: "VolumeConfig.encryption", when: systemEncryptionSwitched, breaks: breaksEncryption, source: encryptVolume},
-	secretRule("cluster.etcd.ca.crt"), secretRule("cluster.etcd.ca.key"),
-	secretRule("DiscoveryIdentityConfig.clusterID"), secretRule("DiscoveryIdentityConfig.clusterSecret"),
 }, trustRules()...)

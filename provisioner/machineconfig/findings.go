@@ -43,6 +43,9 @@ func (s Source) review(n inventory.Node) (inventory.Findings, member) {
 	m := member{node: n, unnamed: len(parts) > 0 && c.Hostname() == ""}
 	if s.leftOut == nil || len(s.leftOut.findings) == 0 { // otherwise its authority may be a stand-in
 		m.config = c.machineCA()
+		if c.ControlPlane() {
+			m.identity = c.Identity()
+		}
 	}
 	if len(parts) > 0 && (s.leftOut == nil || !s.leftOut.patches) {
 		m.peer, m.exposure = c.Peer(n), c.exposure()
@@ -72,6 +75,7 @@ type member struct {
 	node                inventory.Node
 	config, talosconfig string
 	contexts            string
+	identity            rotation.Identity // only of a control plane
 	// peer and exposure are zero unless the whole config is known.
 	peer     Peer
 	exposure exposure

@@ -107,6 +107,14 @@ func (s Source) generateBase(n inventory.Node, bundle *secrets.Bundle, contract 
 	if err != nil {
 		return Config{}, err
 	}
+	c, err := encodeGenerated(provider, bundle)
+	if err != nil {
+		return Config{}, err
+	}
+	return s.withLegacySections(c, n, bundle)
+}
+
+func encodeGenerated(provider config.Provider, bundle *secrets.Bundle) (Config, error) {
 	data, err := provider.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 	if err != nil {
 		return Config{}, err
@@ -115,7 +123,7 @@ func (s Source) generateBase(n inventory.Node, bundle *secrets.Bundle, contract 
 	if err != nil {
 		return Config{}, err
 	}
-	return s.withLegacySections(c, n, bundle)
+	return c.withAESCBCKey(bundle.Secrets.AESCBCEncryptionSecret)
 }
 
 func keepsInstallSection(n inventory.Node) bool {

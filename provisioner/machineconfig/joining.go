@@ -14,24 +14,38 @@ func titleOf(name string) string {
 	return s.Title
 }
 
-// JoinObstacle names the secret for which a node with this config cannot join a control plane that runs another one. It returns ""
+// JoinObstacle names the secret for which a node with this config must not join a control plane that runs another one. It returns ""
 // if there is none, or if a config cannot be read.
+//
+// The rules are those for a config change: a new control plane may only have the secrets that the running one could get.
 func (c Config) JoinObstacle(controlPlane Config) string {
-	own, errOwn := c.Holdings()
-	theirs, errTheirs := controlPlane.Holdings()
+	own, errOwn := c.effectiveSettings()
+	theirs, errTheirs := controlPlane.effectiveSettings()
 	if errOwn != nil || errTheirs != nil {
 		return ""
 	}
-	for _, name := range apiCAs {
-		a, b := own[name], theirs[name]
-		if len(a.Accepted) > 0 && b.Issuer != "" && (!a.Accepts(b.Issuer) || a.Issuer != "" && !b.Accepts(a.Issuer)) {
-			return titleOf(name)
+	change := comparison{before: theirs, after: own, bundle: c.sourceBundle}
+	for _, s := range rotation.Secrets {
+		if _, rotatable := trustPlaces[s.Name]; rotatable && change.preventsJoining(s) {
+			return s.Title
 		}
 	}
-	if !c.ControlPlane() && !own[rotation.TrustdToken].Equal(theirs[rotation.TrustdToken]) { // a control plane signs its own certificate for apid
-		return titleOf(rotation.TrustdToken)
+	for _, s := range fixedSecrets {
+		was, is := theirs.secretAt(s.key), own.secretAt(s.key)
+		if was != is && (c.ControlPlane() || was != "" && is != "") {
+			return s.title
+		}
 	}
 	return ""
+}
+
+// preventsJoining compares a running control plane with a new node. A worker issues nothing, so it only has to accept.
+func (c comparison) preventsJoining(s rotation.Secret) bool {
+	if c.after.ControlPlane() {
+		return c.missingStep(s) != "" || !s.Token && c.distrusts(s)
+	}
+	issuer, worker := c.before.held(s.Name).Issuer, c.after.held(s.Name)
+	return issuer != "" && len(worker.Accepted) > 0 && !worker.Accepts(issuer)
 }
 
 // RotatedSince reports whether a running config is of the same cluster as a generated one, and has only CAs for Talos or for

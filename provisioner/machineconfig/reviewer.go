@@ -99,7 +99,7 @@ func (r *Reviewer) Check(s Source, nodes []inventory.Node) inventory.Findings {
 		ofNodes.add(one.member.node, one.findings)
 		clusters[one.member.node.Cluster] = append(clusters[one.member.node.Cluster], one.member)
 	}
-	findings := append(ofNodes.merged(), r.addressConflicts(nodes)...)
+	findings := slices.Concat(ofNodes.merged(), r.addressConflicts(nodes), findSharedSecrets(members))
 	for _, name := range slices.Sorted(maps.Keys(clusters)) {
 		findings = append(append(findings, sameCluster(clusters[name])...), firewalls(clusters[name])...)
 		findings = append(findings, unlikeSiblings(clusters[name])...)

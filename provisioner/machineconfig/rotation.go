@@ -49,12 +49,34 @@ func (c Config) withAccepted(b *rotation.Bundle) (Config, error) {
 			groups := find(t.root(id), path...)
 			providers := find(items(groups)[0], "providers")
 			for _, key := range values {
-				providers.Content = append(providers.Content, mappingOf("secretbox", mappingOf("keys", listOf(
-					&yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{textNode("name"), textNode(encryptionKeyName), textNode("secret"), textNode(key)}},
-				))))
+				providers.Content = append(providers.Content, encryptionProvider("secretbox", encryptionKeyName, key))
 			}
 			t.set(id, path, groups)
 		}
+	}
+	return t.config()
+}
+
+func encryptionProvider(kind, name, key string) *yaml.Node {
+	entry := &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{textNode("name"), textNode(name), textNode("secret"), textNode(key)}}
+	return mappingOf(kind, mappingOf("keys", listOf(entry)))
+}
+
+// withAESCBCKey gives a generated control plane the key of a bundle from before Talos 1.3, with the provider and the name under
+// which the cluster has stored its Secrets. Talos' generator leaves that key out of v1alpha1, and calls it a secretbox key in the
+// document (config/generate/init.go and kubernetes.go of machinery 1.14.1).
+func (c Config) withAESCBCKey(key string) (Config, error) {
+	if key == "" || !c.ControlPlane() {
+		return c, nil
+	}
+	documents, _ := documentsOf(c.Data()) // Parse has read it
+	t := tree(documents)
+	id, path := documentID{kind: "KubeEtcdEncryptionConfig"}, []string{"config", "resources"}
+	if groups := find(t.root(id), path...); groups != nil {
+		find(items(groups)[0], "providers").Content = []*yaml.Node{encryptionProvider("aescbc", "key1", key)}
+		t.set(id, path, groups)
+	} else {
+		t.set(documentID{kind: mainKind}, []string{"cluster", "aescbcEncryptionSecret"}, textNode(key))
 	}
 	return t.config()
 }

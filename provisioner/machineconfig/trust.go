@@ -22,8 +22,20 @@ var trustPlaces = map[string]struct{ issuer, key, accepted string }{
 	rotation.TrustdToken:       {key: "machine.token"},
 }
 
-// trustRules returns the rows of the table of effects for the secrets that can be rotated.
+// fixedSecrets are those that no rotation can change.
+var fixedSecrets = []struct{ key, title string }{
+	{"cluster.etcd.ca.crt", "etcd CA"},
+	{"cluster.etcd.ca.key", "etcd CA"},
+	{"DiscoveryIdentityConfig.clusterID", "cluster ID"},
+	{"DiscoveryIdentityConfig.clusterSecret", "cluster secret"},
+}
+
+// trustRules returns the rows of the table of effects for the cluster's secrets.
 func trustRules() (rules []rule) {
+	for _, fixed := range fixedSecrets {
+		differs := otherValue(func(s side) string { return s.secretAt(fixed.key) })
+		rules = append(rules, rule{keys: fixed.key, when: differs, breaks: breaksSecrets, source: "secrets/root.go"})
+	}
 	for _, s := range rotation.Secrets {
 		p, rotatable := trustPlaces[s.Name]
 		if !rotatable {
@@ -44,10 +56,17 @@ func trustRules() (rules []rule) {
 
 // Holdings returns what the config has of the secrets that can be rotated. They must not be logged or stored.
 func (c Config) Holdings() (rotation.Holdings, error) {
-	documents, _ := documentsOf(c.Data()) // Parse has read it
-	s, err := effectiveSide(c, tree(documents).parsed(), c.of().facts.hardware)
+	s, err := c.effectiveSettings()
 	return s.holdings(), err
 }
+
+func (c Config) effectiveSettings() (side, error) {
+	documents, _ := documentsOf(c.Data()) // Parse has read it
+	return effectiveSide(c, tree(documents).parsed(), c.of().facts.hardware)
+}
+
+// secretAt returns the text of a fixed secret, however it is wrapped.
+func (s side) secretAt(key string) string { return strings.Join(strings.Fields(s.textAt(key)), "") }
 
 func (s side) holdings() rotation.Holdings {
 	all := rotation.Holdings{}

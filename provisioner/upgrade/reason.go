@@ -269,7 +269,7 @@ var reasons = map[Code]reason{
 	CodeVIPMoves:            {ScopeNote, "nothing; its pods keep running, and clients of the VIP reconnect"},
 
 	CodeConfigUnknown:   {ScopeRun, kinds.ConfigUnknownHint.String()},
-	CodeConfigForbidden: {ScopeRun, "fix the node's role, secretsBundle or patches; `provision cluster rotate NAME` replaces secrets, and only --reinstall changes a role or the encryption"},
+	CodeConfigForbidden: {ScopeRun, "pull, or fix the node's role, secretsBundle or patches; `provision cluster rotate NAME` replaces secrets, and only --reinstall changes a role or the disk encryption"},
 	CodeConfigInvalid:   {ScopeRun, "fix the config; if it needs a newer Talos, upgrade first"},
 	CodeConfigWarning:   {ScopeNote, "`provision inventory validate` shows where it is set"},
 	CodeConfigUndone:    {ScopeRun, "fix the patch; if the cause was elsewhere, " + resumeHint + " tries it again"},

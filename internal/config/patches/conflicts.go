@@ -134,12 +134,15 @@ func clusterConflicts() []Conflict {
 		{Key: "cluster.aggregatorCA", Kind: "KubeAggregatorCAConfig", ControlPlane: true, Note: fromBundle},
 		{Key: "cluster.serviceAccount", Kind: "KubeServiceAccountConfig", ControlPlane: true, Note: fromBundle},
 		{Key: "cluster.secretboxEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Note: fromBundle},
-		{Key: "cluster.aescbcEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Note: fromBundle},
+		{Key: "cluster.aescbcEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Note: olderKey},
 	}
 }
 
 // HasSecret reports whether the generated config has a value of the secrets bundle there.
-func (c Conflict) HasSecret() bool { return c.Note == fromBundle }
+func (c Conflict) HasSecret() bool { return c.Note == fromBundle || c.Note == olderKey }
+
+// olderKey is the note for the AES-CBC key, which a bundle with a secretbox key lacks.
+const olderKey = "remove it only if the secrets bundle has it as aescbcencryptionsecret; otherwise keep it as the key key1 of an aescbc provider"
 
 // Path returns the key of a conflict as a path.
 func (c Conflict) Path() []string { return strings.Split(c.Key, ".") }
