@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,6 +24,9 @@ type RestartOptions struct {
 	Progress func(string)
 	// Skip reports whether the pods of a node are left alone. It may be nil, and must be safe for concurrent use.
 	Skip func(node string) bool
+	// KubeletsUntrusted means that the kubelets still have serving certificates of a CA that new pods do not get. A metrics-server
+	// that verifies them cannot become Ready, so its restart is only begun. A later call without this option finishes it.
+	KubeletsUntrusted bool
 }
 
 // maxRestarting is the largest number of workloads that lack a pod because of RestartPods.
@@ -54,6 +58,12 @@ func (c *Cluster) RestartPods(ctx context.Context, before time.Time, o RestartOp
 		return nil, err
 	}
 	r := &restart{cluster: c, RestartOptions: o, before: before, stale: map[types.UID]bool{}, log: &progress{tell: o.Progress}}
+	var metrics []string
+	if o.KubeletsUntrusted {
+		if metrics, err = c.MetricsPods(ctx); err != nil {
+			return nil, err
+		}
+	}
 	var order [tiers][]workload
 	seen := map[workload]bool{}
 	for i := range s.pods {
@@ -65,6 +75,9 @@ func (c *Cluster) RestartPods(ctx context.Context, before time.Time, o RestartOp
 		r.stale[pod.UID] = true
 		if w, tier := workloadOf(pod), tierOf(pod, webhooks); !seen[w] {
 			seen[w], order[tier] = true, append(order[tier], w)
+			if slices.Contains(metrics, nameOf(pod)) {
+				r.unawaited = append(r.unawaited, w)
+			}
 		}
 	}
 	return left, r.run(ctx, order)
@@ -109,6 +122,8 @@ type restart struct {
 	before  time.Time
 	stale   map[types.UID]bool // the pods to evict
 	log     *progress
+	// unawaited are the workloads whose new pods cannot become Ready yet.
+	unawaited []workload
 }
 
 // run restarts tier after tier. A workload that fails does not stop the others, because they may not work until they are

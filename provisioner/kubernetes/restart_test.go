@@ -31,6 +31,8 @@ func TestRestart(t *testing.T) {
 		"does not wait with pods that are not ready":              evictsBrokenPodsAtOnce,
 		"limits the damage if no pod starts":                      limitsTheDamage,
 		"stops if the network does not come back":                 stopsWithoutNetwork,
+		"finishes the metrics when the kubelets are trusted":      finishesMetricsLater,
+		"names the pods with a talosconfig":                       namesTalosconfigPods,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -318,5 +320,43 @@ func stopsWithoutNetwork(t *testing.T, s site) {
 	s.startAll(t)
 	if evicted, err := s.restart(t, s.nextSecond(t), brief, nil); err == nil || len(evicted) != 1 || s.running(t.Context(), "app=web") != 1 {
 		t.Errorf("evicted %v, error %v", evicted, err)
+	}
+}
+
+// A new metrics-server is not Ready until it has scraped a kubelet (probeMetricStorageReady in its pkg/server/server.go).
+func finishesMetricsLater(t *testing.T, s site) {
+	s.deploy(t, "deployments", s.name, "metrics", 2)
+	s.post(t, "/api/v1/namespaces/"+s.name+"/services", `{"metadata": {"name": "metrics"}, "spec": {"selector": {"app": "metrics"}, "ports": [{"port": 443}]}}`)
+	s.post(t, "/apis/apiregistration.k8s.io/v1/apiservices", `{"metadata": {"name": "v1beta1.metrics.k8s.io"}, "spec": {"group": "metrics.k8s.io", "version": "v1beta1",
+"groupPriorityMinimum": 100, "versionPriority": 100, "insecureSkipTLSVerify": true, "service": {"namespace": %q, "name": "metrics"}}}`, s.name)
+	s.startAll(t)
+	before := s.nextSecond(t)
+	for range 2 {
+		_, err := s.cluster.RestartPods(t.Context(), before, kubernetes.RestartOptions{KubeletsUntrusted: true, Timeout: patience, Skip: func(node string) bool { return node != s.name }})
+		if left := s.stale(t, before); err != nil || len(left) != 1 {
+			t.Fatalf("left %v, error %v", left, err)
+		}
+	}
+	s.keepStarting(t)
+	if evicted, err := s.restart(t, before, patience, nil); err != nil || len(evicted) != 1 || s.running(t.Context(), "") != 2 {
+		t.Errorf("evicted %v, error %v", evicted, err)
+	}
+}
+
+func namesTalosconfigPods(t *testing.T, s site) {
+	for _, name := range []string{"backup", "other"} {
+		s.post(t, "/api/v1/namespaces/"+s.name+"/pods", `{"metadata": {"name": %q}, "spec": %s}`, name, s.podSpec(`"volumes": [{"name": "v", "secret": {"secretName": "`+name+`"}}]`))
+	}
+	if pods, err := s.cluster.TalosconfigPods(t.Context()); err != nil || len(pods) > 0 {
+		t.Errorf("without API access for pods: %q, %v", pods, err)
+	}
+	s.post(t, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", `{"metadata": {"name": "serviceaccounts.talos.dev"}, "spec": {"group": "talos.dev", "scope": "Namespaced",
+"names": {"kind": "ServiceAccount", "plural": "serviceaccounts"}, "versions": [{"name": "v1alpha1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}]}}`)
+	until(t, "the account exists", func(ctx context.Context) bool {
+		_, err := s.send(ctx, http.MethodPost, "/apis/talos.dev/v1alpha1/namespaces/"+s.name+"/serviceaccounts", `{"apiVersion": "talos.dev/v1alpha1", "kind": "ServiceAccount", "metadata": {"name": "backup"}}`)
+		return err == nil
+	})
+	if pods, err := s.cluster.TalosconfigPods(t.Context()); err != nil || !slices.Equal(pods, []string{s.name + "/backup"}) {
+		t.Errorf("%q, %v", pods, err)
 	}
 }

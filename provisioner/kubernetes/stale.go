@@ -71,12 +71,15 @@ func (s *snapshot) stalePod(pod *corev1.Pod) StalePod {
 
 // mountsCredentials reports whether a volume has a token or the root CA. isToken has the token Secrets, by namespace/name.
 func mountsCredentials(pod *corev1.Pod, isToken map[string]bool) bool {
+	if mountsSecret(pod, func(name string) bool { return isToken[pod.Namespace+"/"+name] }) {
+		return true
+	}
 	projects := func(p corev1.VolumeProjection) bool {
-		return p.ServiceAccountToken != nil || p.ConfigMap != nil && p.ConfigMap.Name == rootCA || p.Secret != nil && isToken[pod.Namespace+"/"+p.Secret.Name]
+		return p.ServiceAccountToken != nil || p.ConfigMap != nil && p.ConfigMap.Name == rootCA
 	}
 	return slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
 		return v.Projected != nil && slices.ContainsFunc(v.Projected.Sources, projects) ||
-			v.ConfigMap != nil && v.ConfigMap.Name == rootCA || v.Secret != nil && isToken[pod.Namespace+"/"+v.Secret.SecretName]
+			v.ConfigMap != nil && v.ConfigMap.Name == rootCA
 	})
 }
 

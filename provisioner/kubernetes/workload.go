@@ -109,6 +109,9 @@ func (r *restart) restartWorkload(ctx context.Context, w workload) error {
 			return context.Cause(ctx)
 		case errors.Is(obstacle, ErrUnauthorized):
 			return obstacle
+		case obstacle != nil && slices.Contains(r.unawaited, w):
+			r.log.add("not waiting for %s, which may need the kubelets' new certificates: %s", w, obstacle)
+			return nil
 		case obstacle != nil && time.Now().After(wr.deadline):
 			return fmt.Errorf("timed out after %v: %w", r.Timeout, wr.explain(ctx, obstacle))
 		case obstacle != nil && obstacle.Error() != told:

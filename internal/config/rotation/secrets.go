@@ -57,6 +57,7 @@ const (
 	AcceptsKubernetesClient Check = "the Kubernetes API accepts clients of both CAs"
 	RefusesKubernetesClient Check = "the Kubernetes API refuses clients of the dropped CA"
 	ResetsExtensionCAs      Check = "aggregated API servers get no dropped CA"
+	RestartsMetrics         Check = "no pod of the Metrics API holds the dropped CA"
 	HasBootstrapToken       Check = "the current bootstrap token has a Secret"
 	RevokesBootstrapToken   Check = "the Secret of the dropped bootstrap token is deleted"
 )
@@ -69,7 +70,7 @@ var Secrets = []Secret{
 	}),
 	withPair(func(c *secrets.Certs) **pair { return &c.K8s }, Secret{
 		Name: KubernetesCA, Title: "Kubernetes CA", Restarts: "kubelets, control plane pods", InPods: true,
-		Checks: map[Pass][]Check{Accept: {AcceptsKubernetesClient}, Drop: {RefusesKubernetesClient, ResetsExtensionCAs}},
+		Checks: map[Pass][]Check{Accept: {AcceptsKubernetesClient}, Drop: {RefusesKubernetesClient, ResetsExtensionCAs, RestartsMetrics}},
 	}),
 	withText(func(b *secrets.Bundle) *string { return &b.Secrets.BootstrapToken }, Secret{
 		Name: BootstrapToken, Title: "bootstrap token", Token: true, Restarts: "kubelets",
@@ -151,14 +152,25 @@ func CheckNames(names []string) error {
 type Leak struct {
 	File    string
 	Secrets []string
-	// Note says what else its holder can have obtained.
-	Note string
+	// Reach has what else its holder can have read or used, and Note says how.
+	Reach []string
+	Note  string
 }
+
+// ValidAfter returns the secrets that are still of use to the holder when some are replaced.
+func (l Leak) ValidAfter(replaced []string) []string {
+	exposed := slices.Concat(l.Secrets, l.Reach)
+	return slices.DeleteFunc(slices.Clone(allSecrets), func(name string) bool {
+		return !slices.Contains(exposed, name) || slices.Contains(replaced, name)
+	})
+}
+
+var allSecrets = append(Rotatable(), EtcdCA, ClusterSecret)
 
 // Leaks has the files that people hold.
 var Leaks = []Leak{
-	{File: "talosconfig", Secrets: []string{TalosCA}, Note: "with os:admin, its holder can also have read a control plane config"},
-	{File: "kubeconfig", Secrets: []string{KubernetesCA}, Note: "a cluster admin can also have read a control plane config"},
-	{File: "worker config", Secrets: []string{BootstrapToken, TrustdToken, ClusterSecret}, Note: "its holder can also have a kubelet certificate of the Kubernetes CA"},
-	{File: "control plane config or bundle", Secrets: append(Rotatable(), EtcdCA, ClusterSecret)},
+	{File: "talosconfig", Secrets: []string{TalosCA}, Reach: allSecrets, Note: "with os:admin, its holder can also have read a control plane config"},
+	{File: "kubeconfig", Secrets: []string{KubernetesCA}, Reach: allSecrets, Note: "a cluster admin can also have read a control plane config"},
+	{File: "worker config", Secrets: []string{BootstrapToken, TrustdToken, ClusterSecret}, Reach: []string{KubernetesCA}, Note: "its holder can also have a kubelet certificate of the Kubernetes CA"},
+	{File: "control plane config or bundle", Secrets: allSecrets},
 }

@@ -33,6 +33,7 @@ var checks = map[rotation.Check]func(*Pass, context.Context) error{
 	rotation.AcceptsKubernetesClient: func(p *Pass, ctx context.Context) error { return p.callKubernetes(ctx, true) },
 	rotation.RefusesKubernetesClient: func(p *Pass, ctx context.Context) error { return p.callKubernetes(ctx, false) },
 	rotation.ResetsExtensionCAs:      (*Pass).resetExtensionCAs,
+	rotation.RestartsMetrics:         (*Pass).finishRestarts,
 	rotation.HasBootstrapToken:       (*Pass).findBootstrapToken,
 	rotation.RevokesBootstrapToken:   (*Pass).revokeBootstrapToken,
 }
@@ -153,6 +154,22 @@ func (p *Pass) resetExtensionCAs(ctx context.Context) error {
 		return err
 	}
 	return api.ResetExtensionCAs(ctx)
+}
+
+// finishRestarts replaces the pods that restartPods has left until every kubelet has a certificate of the issuing CA.
+func (p *Pass) finishRestarts(ctx context.Context) error {
+	now, err := p.progress()
+	if err != nil || now.Switched.IsZero() || p.state().KeepPods {
+		return err
+	}
+	api, err := p.Cluster.Kubernetes(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := api.RestartPods(ctx, now.Switched, kubernetes.RestartOptions{Timeout: p.Timeouts.Drain, Poll: p.Timeouts.Poll}); err != nil {
+		return fmt.Errorf("%w; `kubectl get csr` shows whether the kubelets' new certificates wait for approval", err)
+	}
+	return nil
 }
 
 func (p *Pass) findBootstrapToken(ctx context.Context) error {

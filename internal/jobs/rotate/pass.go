@@ -187,7 +187,9 @@ func (p *Pass) restartPods(ctx context.Context, api *kubernetes.Cluster, tell fu
 	if err != nil || p.state().KeepPods {
 		return err
 	}
-	left, err := api.RestartPods(ctx, now.Switched, kubernetes.RestartOptions{Timeout: p.Timeouts.Drain, Poll: p.Timeouts.Poll, Progress: tell})
+	left, err := api.RestartPods(ctx, now.Switched, kubernetes.RestartOptions{
+		Timeout: p.Timeouts.Drain, Poll: p.Timeouts.Poll, Progress: tell, KubeletsUntrusted: p.state().Has(rotation.KubernetesCA),
+	})
 	if err == nil && len(left) > 0 {
 		tell("these pods keep running, because no controller would recreate them: " + strings.Join(namesOf(left), ", "))
 	}
