@@ -25,6 +25,7 @@ import (
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/internal/cli"
 	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/testutil/clitest"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -93,7 +94,8 @@ func TestI9AllSecretsOfARealAPIServerAreRotatedAndNoneIsShown(t *testing.T) {
 	s.wantAuthenticated(true, next, s.accountToken())
 	wantSecret(true)
 
-	s.rotate(exitDone, "--drop-retired-keys")
+	s.rotate(exitRefused, "--drop-retired-keys").says(t, exitRefused, "--drop-retired-keys --no-snapshot")
+	s.rotate(exitDone, "--drop-retired-keys", "--no-snapshot")
 	wantSecret(false)
 	s.wantOnly(next, s.first.Value)
 	s.wantNoLeak("", s.first, next)
@@ -133,6 +135,16 @@ func (s *rotationSite) killIn(pass rotation.Pass, node string) {
 	s.wantPass(pass)
 }
 
+// loseWorkingTree discards the uncommitted bundle, and runs the command that provision prints then.
+func (s *rotationSite) loseWorkingTree() {
+	s.t.Helper()
+	dir, pass := folderOf(s.Fleet), s.pass()
+	clitest.RunGit(s.t, dir, "clean", "-fdx", "generated") // the emulated machines are beside it
+	clitest.RunGit(s.t, dir, "checkout", "generated")
+	clitest.RunRemedy(s.t, dir, s.rotate(exitRefused).err, "cp ")
+	s.wantPass(pass)
+}
+
 // newValues returns the secrets that the unfinished rotation has made.
 func (s *rotationSite) newValues() func(string) rotation.Value {
 	b := s.bundle()
@@ -162,7 +174,11 @@ func TestI8ARotationGoesOnAfterAKillInEachPassAndWaitsForEveryMember(t *testing.
 	if err := s.Kubernetes("prod").AddWorkload(t.Context(), kubeapi.Workload{Name: "web", Replicas: 2, MinAvailable: 1, Token: true}); err != nil {
 		t.Fatal(err)
 	}
+	put(t, s.Fleet, "generated/.gitignore", "*\n")
+	clitest.RunGit(t, folderOf(s.Fleet), "init")
+	clitest.RunGit(t, folderOf(s.Fleet), "add", "--force", "generated/.gitignore")
 	s.killIn(rotation.Accept, "node-02")
+	s.loseWorkingTree()
 	made := s.newValues()
 
 	s.provision("hold", "node-04", "--cluster", "prod", "--reason", "a repair")
@@ -170,6 +186,7 @@ func TestI8ARotationGoesOnAfterAKillInEachPassAndWaitsForEveryMember(t *testing.
 	s.wantPass(rotation.Accept)
 	s.provision("release", "node-04", "--cluster", "prod")
 	s.killIn(rotation.Use, "node-03")
+	s.loseWorkingTree()
 	stale := s.podNames()
 
 	worker := s.machine("node-04")
@@ -186,6 +203,7 @@ func TestI8ARotationGoesOnAfterAKillInEachPassAndWaitsForEveryMember(t *testing.
 	}
 	s.ready()
 	s.killIn(rotation.Drop, "node-04")
+	s.loseWorkingTree()
 	if now := s.podNames(); len(stale) != 2 || len(now) != 2 || slices.Contains(now, stale[0]) || slices.Contains(now, stale[1]) {
 		t.Errorf("the pods were %q before the switch, and are %q in the last pass", stale, now)
 	}

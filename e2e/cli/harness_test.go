@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 	if err := racesplit.Select(unracedTests()); err != nil {
 		log.Fatal(err)
 	}
-	os.Exit(m.Run())
+	os.Exit(clitest.RunWithOwnStateHome(m))
 }
 
 // startFleet starts an emulated fleet and stops it when the test ends.

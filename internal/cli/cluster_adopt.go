@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/input/secret"
 	"github.com/talos-provision/provision/internal/setup/adopt"
+	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -112,6 +113,10 @@ func (a *app) clusterAdopt(ctx context.Context, name string, f adoptFlags) error
 		return err
 	}
 	s, err := a.open()
+	resumes := err == nil && !f.dryRun && fileset.IsUnfinished(s.config.Inventory)
+	if resumes {
+		err = s.finishInterruptedWrites(ctx, s.config.Inventory)
+	}
 	if err != nil {
 		return err
 	}
@@ -126,10 +131,13 @@ func (a *app) clusterAdopt(ctx context.Context, name string, f adoptFlags) error
 	if err != nil {
 		return err
 	}
+	if resumes && slices.ContainsFunc(s.tree.Nodes, func(n inventory.Node) bool { return n.Cluster == o.Name && n.GeneratesConfig() }) {
+		return s.reportFinishedAdoption(o.Name)
+	}
 	var plan *adopt.Plan
 	s.meanwhile(func() string { return "generating and verifying the patches of " + o.Name }, func() { plan, err = running.Plan(ctx, o) })
 	if s.printFindings(plan.Findings); err == nil && !f.dryRun {
-		if err = plan.Write(); err == nil {
+		if err = plan.Write(ctx); err == nil {
 			s.recordAdoption(ctx, plan)
 		}
 	}
@@ -137,12 +145,23 @@ func (a *app) clusterAdopt(ctx context.Context, name string, f adoptFlags) error
 	case err != nil:
 		return err
 	case s.asJSON:
-		return s.printJSON(struct {
-			*adopt.Plan
-			Written bool `json:"written"`
-		}{plan, !f.dryRun})
+		return s.printJSON(adoptResult{plan, !f.dryRun})
 	}
 	return printAdoption(s.out, plan, f.dryRun)
+}
+
+// reportFinishedAdoption is for files that an interrupted command has planned, so their plan is not known.
+func (s *session) reportFinishedAdoption(cluster string) error {
+	if s.asJSON {
+		return s.printJSON(adoptResult{&adopt.Plan{Cluster: cluster}, true})
+	}
+	s.flags.cluster = cluster
+	return tell(s.out, "The files of %s are complete. Review the plain patches for secrets before you commit them.\nNext: %s\n", cluster, s.flags.propose("config diff"))
+}
+
+type adoptResult struct {
+	*adopt.Plan
+	Written bool `json:"written"`
 }
 
 // recordAdoption stores that the nodes are installed. The files are written by then, so a failure is only a note.
@@ -189,7 +208,7 @@ func printAdoption(w io.Writer, p *adopt.Plan, dryRun bool) error {
 	}
 	say(w, "\n")
 	for _, f := range p.Files {
-		say(w, "%s %s%s\n", verb, f.Path, map[string]string{adopt.Encrypted: " (encrypted with sops)", adopt.Ignored: " (secret, ignored by git)"}[f.Protection])
+		say(w, "%s %s%s\n", verb, f.Path, describeProtection(f.Protection, f.Recipients))
 	}
 	if slices.ContainsFunc(p.Files, func(f adopt.File) bool { return len(f.Review) > 0 }) {
 		say(w, "\nThese URLs, domains and values are in plain text. Review them before you commit; --secret-key KEY protects one.\n")

@@ -12,7 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/layout"
+	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -58,7 +60,7 @@ or inventory error; 3 it would replace keys, edits or values of an installed nod
 				return err
 			}
 			err := a.clusterInit(cmd.Context(), a.flags.cluster, f, cmd.Flags())
-			if errors.Is(err, layout.ErrRefused) || errors.Is(err, machineconfig.ErrExists) {
+			if errors.Is(err, layout.ErrRefused) || errors.Is(err, machineconfig.ErrExists) || errors.Is(err, protection.ErrExposed) {
 				return &statusError{exitRefused, err.Error()}
 			}
 			return err
@@ -88,10 +90,13 @@ func (a *app) clusterInit(ctx context.Context, name string, f clusterInitFlags, 
 	if f.switches, err = switchesOf(given); err != nil {
 		return err
 	}
+	dir := cmp.Or(f.out, filepath.Join(filepath.Dir(filepath.Clean(s.config.Inventory)), "configs", name))
+	if err := s.finishInterruptedWrites(ctx, s.config.Inventory, dir); err != nil {
+		return err
+	}
 	if s.tree, err = a.growingInventory(s.config); err != nil {
 		return err
 	}
-	dir := cmp.Or(f.out, filepath.Join(filepath.Dir(filepath.Clean(s.config.Inventory)), "configs", name))
 	if err := checkOutside(s.config.Inventory, dir); err != nil {
 		return err
 	}
@@ -106,17 +111,17 @@ func (a *app) clusterInit(ctx context.Context, name string, f clusterInitFlags, 
 	}
 	if f.endpoint != "" && !laysOut {
 		f.disk = given.Lookup(diskFlag).Value.String()
-		return s.initConfigs(name, f, configs)
+		return s.initConfigs(ctx, name, f, configs)
 	}
 	answers, err := s.askLayout(ctx, name, &f, configs, given)
 	if err != nil {
 		return err
 	}
-	return s.initCluster(answers, f, configs)
+	return s.initCluster(ctx, answers, f, configs)
 }
 
 // initConfigs writes the configs, and leaves the inventory alone.
-func (s *session) initConfigs(name string, f clusterInitFlags, configs *layout.Configs) error {
+func (s *session) initConfigs(ctx context.Context, name string, f clusterInitFlags, configs *layout.Configs) error {
 	if err := f.refuseSwitches(); err != nil {
 		return err
 	}
@@ -128,9 +133,13 @@ func (s *session) initConfigs(name string, f clusterInitFlags, configs *layout.C
 	if err != nil {
 		return err
 	}
-	if err := configs.Create(cluster, files); errors.Is(err, machineconfig.ErrExists) {
+	set := new(fileset.Set)
+	if err := configs.StageNew(set, cluster, files); errors.Is(err, machineconfig.ErrExists) {
 		return fmt.Errorf("%w; to change this cluster and keep its keys, omit --endpoint or add --control-planes", err)
 	} else if err != nil {
+		return err
+	}
+	if err := set.Write(ctx, configs.Dir); err != nil {
 		return err
 	}
 	result := newInitResult(s.config.Inventory, configs, cluster, files.Names())
@@ -184,7 +193,7 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 
 // initCluster writes the cluster's files, and then the inventory that names them. Everything that can be
 // checked without the files is checked first.
-func (s *session) initCluster(c *clusterAnswers, f clusterInitFlags, configs *layout.Configs) error {
+func (s *session) initCluster(ctx context.Context, c *clusterAnswers, f clusterInitFlags, configs *layout.Configs) error {
 	cluster, err := f.cluster(c.Layout, s.config.Upgrade.Registry)
 	if err != nil {
 		return err
@@ -195,14 +204,17 @@ func (s *session) initCluster(c *clusterAnswers, f clusterInitFlags, configs *la
 	var result initResult
 	if c.inputs != nil {
 		c.inputs.Switches = f.switches
-		result, err = s.writeInputs(c, cluster, f.kubernetes != "")
+		result, err = s.writeInputs(ctx, c, cluster, f.kubernetes != "")
 	} else if err = f.refuseSwitches(); err == nil {
-		result, err = s.writeWholeConfigs(c, cluster, configs)
+		result, err = s.writeWholeConfigs(ctx, c, cluster, configs)
 	}
 	if err != nil {
 		return err
 	}
-	if err := s.reviewConfigs(c); err != nil {
+	if err = s.reviewConfigs(c); err == nil && f.secrets != "" {
+		err = s.warnOfSharedSecrets()
+	}
+	if err != nil {
 		return err
 	}
 	if s.asJSON {
@@ -224,6 +236,17 @@ func (s *session) reviewConfigs(c *clusterAnswers) error {
 		return n.Cluster != c.Name || !n.Install || slices.Contains(open, n.Name)
 	}))
 	s.printFindings(findings)
+	return err
+}
+
+// warnOfSharedSecrets is for --secrets, which may name the bundle of another cluster.
+func (s *session) warnOfSharedSecrets() error {
+	tree, _, err := s.readInventory(s.config)
+	if err != nil {
+		return err
+	}
+	findings, err := s.checkMachineConfigs(s.config, slices.DeleteFunc(tree.Nodes, func(n inventory.Node) bool { return n.MachineType() == "worker" }))
+	s.printFindings(slices.DeleteFunc(findings, func(f inventory.Finding) bool { return f.Rule != inventory.RuleConfigShared }))
 	return err
 }
 

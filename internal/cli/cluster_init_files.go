@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"context"
+
+	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/layout"
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -8,7 +11,7 @@ import (
 
 // writeInputs writes what the machine configs are generated from. newKubernetes means that a flag has
 // chosen the version of Kubernetes.
-func (s *session) writeInputs(c *clusterAnswers, cluster machineconfig.Cluster, newKubernetes bool) (result initResult, err error) {
+func (s *session) writeInputs(ctx context.Context, c *clusterAnswers, cluster machineconfig.Cluster, newKubernetes bool) (result initResult, err error) {
 	if cluster, err = c.inputs.Complete(cluster); err != nil {
 		return result, err
 	}
@@ -21,18 +24,19 @@ func (s *session) writeInputs(c *clusterAnswers, cluster machineconfig.Cluster, 
 	if err != nil {
 		return result, err
 	}
-	written, err := c.inputs.Write(cluster, files)
+	set := new(fileset.Set)
+	written, err := c.inputs.Stage(ctx, set, cluster, files)
 	if err != nil {
 		return result, err
 	}
 	result = newInitResult(s.config.Inventory, c.inputs.Configs, cluster, written)
 	result.KubernetesVersion, result.Inventory, result.plainKeys = files.KubernetesVersion, c.inputs.References(result.defaults), c.inputs.PlainBundle()
-	result.InventoryFiles, err = writeNodeFiles(s.config.Inventory, changes)
+	result.InventoryFiles, err = s.writeWithInventory(ctx, set, changes)
 	return result, err
 }
 
 // writeWholeConfigs updates a cluster that has a file for each role.
-func (s *session) writeWholeConfigs(c *clusterAnswers, cluster machineconfig.Cluster, configs *layout.Configs) (result initResult, err error) {
+func (s *session) writeWholeConfigs(ctx context.Context, c *clusterAnswers, cluster machineconfig.Cluster, configs *layout.Configs) (result initResult, err error) {
 	changes, err := s.checkedChanges(c.Changes(s.config.Inventory, configs.Dir))
 	if err != nil {
 		return result, err
@@ -44,13 +48,23 @@ func (s *session) writeWholeConfigs(c *clusterAnswers, cluster machineconfig.Clu
 	if err != nil {
 		return result, err
 	}
-	written, err := configs.Update(cluster, files)
+	set := new(fileset.Set)
+	written, err := configs.StageUpdate(set, cluster, files)
 	if err != nil {
 		return result, err
 	}
 	result = newInitResult(s.config.Inventory, configs, cluster, written)
-	result.InventoryFiles, err = writeNodeFiles(s.config.Inventory, changes)
+	result.InventoryFiles, err = s.writeWithInventory(ctx, set, changes)
 	return result, err
+}
+
+// writeWithInventory writes a set together with changes of the inventory, and returns the names of the latter.
+func (s *session) writeWithInventory(ctx context.Context, set *fileset.Set, changes []discovery.Change) (names []string, _ error) {
+	for _, c := range changes {
+		names = append(names, c.File)
+	}
+	set.AddInventory(s.config.Inventory, changes)
+	return names, withWriteStatus(set.Write(ctx, s.config.Inventory))
 }
 
 // checkedChanges returns the changes if they leave a valid inventory.

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"io"
 	"path/filepath"
+	"slices"
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/layout"
+	"github.com/talos-provision/provision/internal/setup/sops"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -41,7 +44,9 @@ func newInitResult(inventoryDir string, configs *layout.Configs, from machinecon
 // printFiles lists the files, and says what they install.
 func (r initResult) printFiles(w io.Writer) {
 	for _, name := range r.Files {
-		say(w, "wrote %s\n", filepath.Join(r.Dir, name))
+		path := filepath.Join(r.Dir, name)
+		content, _ := fileset.Read(path) // it was just written
+		say(w, "wrote %s%s\n", path, describeProtection("", sops.Recipients(content)))
 	}
 	if len(r.InventoryFiles) > 0 {
 		say(w, "wrote %s\n", english.Plural(len(r.InventoryFiles), "inventory file", ""))
@@ -92,6 +97,10 @@ func (r initResult) printLayout(w io.Writer, c *clusterAnswers, next flags) erro
 	lost := c.Where((*layout.Node).LostDisk)
 	for _, n := range lost {
 		say(w, "%s: %s. To accept it, run this command with --install-disk auto; or set installDisk in %s.\n", n.Name, diskProposal(n), n.File)
+	}
+	onlyRenews := len(r.InventoryFiles) == 0 && slices.Equal(r.Files, []string{machineconfig.TalosconfigFile}) // a clone may have no state
+	if waiting := c.Where(func(n *layout.Node) bool { return !n.Installed }); onlyRenews || len(waiting) == 0 {
+		return err
 	}
 	next.exclude = foldNames(layout.Names(lost))
 	return cmp.Or(err, tell(w, "Next: %s\n", next.propose("install")))

@@ -13,7 +13,6 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/internal/setup/gitignore"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -85,8 +84,8 @@ func (a *app) clusterKubeconfig(ctx context.Context, r *health.Cluster, f kubeco
 	if err := os.MkdirAll(filepath.Dir(f.out), 0o700); err != nil { // a new account has no ~/.kube
 		return fmt.Errorf("write %s: %w", f.out, err)
 	}
-	if err := gitignore.AddInProject(f.out); err != nil {
-		say(a.errOut, "warning: %v\n", err)
+	if err := a.keepOutOfGit(ctx, f.out); err != nil {
+		return err
 	}
 	if err := replaceFile(f.out, merged); err != nil {
 		return fmt.Errorf("write %s: %w", f.out, err)

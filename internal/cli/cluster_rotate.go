@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,8 +34,9 @@ func clusterRotateCommand(a *app) *cobra.Command {
 		Use:   "rotate",
 		Short: "Replace a cluster's CAs, tokens and keys, and store the new ones in its secrets bundle",
 		Long: `rotate replaces secrets in three config rollouts: all nodes accept the new ones, use
-them, and drop the old ones. Each stage is written to the secrets bundle first, encrypted
-as that is, and the next pass begins when every member has finished the one before.
+them, and drop the old ones. Each stage is first written to the secrets bundle, and to
+a recovery copy in ~/.local/state/provision. A bundle of sops is encrypted for today's
+rule in .sops.yaml. The next pass begins when every member has finished the one before.
 The trustd token reboots every node. Once the control planes use a new Kubernetes CA or
 service account key, older pods are restarted under their disruption budgets.
 
@@ -61,6 +63,7 @@ Exit status: 0 done; 1 a node or a check failed; 2 usage, configuration or inven
 	})
 	p := c.Flags()
 	p.Lookup("drain-timeout").Usage = "timeout for draining a node, and for restarting a pod (default from provision.yaml)"
+	p.Lookup("no-snapshot").Usage = "take no etcd snapshot first; with --drop-retired-keys and no backup storage, also confirms that no older snapshot is needed"
 	p.StringSliceVar(&f.secrets, "secrets", nil, "secrets to rotate, separated by commas: "+strings.Join(rotation.Rotatable(), ", ")+"; the last three need version contract v1.14 (default all that the cluster allows)")
 	p.BoolVar(&f.keepPods, "keep-pods", false, "restart no pods, but stop before the last pass and name those that may hold the old secrets")
 	p.BoolVar(&f.revert, "revert", false, "take the unfinished rotation back; not possible once its last pass has begun")
@@ -92,13 +95,16 @@ func (a *app) rotate(ctx context.Context, f rotateFlags) error {
 	if f.fromCluster {
 		return s.importSecrets(ctx, f.Cluster, f.talosconfig)
 	}
+	if err := s.refuseOutdatedBundle(); err != nil {
+		return err
+	}
 	file, err := bundlefile.Open(s.config.Inventory, s.tree.Nodes, f.Cluster)
 	if err != nil {
 		return usageError("rotate the secrets of %s: %v", f.Cluster, err)
 	}
 	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Works), inUse: exitRefused}, func(ctx context.Context, d client) error {
 		if err := s.runJob(ctx, d, &rotationJob{s: s, d: d, flags: f, file: file}); err != nil || s.flags.dryRun {
-			return err
+			return cmp.Or(s.refuseOutdatedBundle(), err) // git may have replaced the file meanwhile
 		}
 		if err := s.renewTalosconfig(ctx, f.Cluster, file.Bundle); err != nil {
 			return err
@@ -130,16 +136,16 @@ func (j *rotationJob) subject() string { return "the nodes of " + j.flags.Cluste
 
 func (j *rotationJob) again() string { return "`provision cluster rotate " + j.flags.Cluster + "`" }
 
-// start stores the first stage before any node gets it.
+// start stores the first stage before any node gets it. A stage that is stored already may lack its recovery copy.
 func (j *rotationJob) start(ctx context.Context) (work, error) {
-	return work{lead: j.lead}, j.store(ctx, j.first)
+	return work{lead: j.lead}, j.storeFirst(ctx)
 }
 
-func (j *rotationJob) store(ctx context.Context, b *rotation.Bundle) error {
-	if b == j.file.Bundle {
-		return nil
+func (j *rotationJob) storeFirst(ctx context.Context) error {
+	if err := j.file.Write(ctx, j.first); err != nil {
+		return &statusError{exitRefused, "no node was changed: " + err.Error()}
 	}
-	return j.file.Write(ctx, b)
+	return tell(j.s.errOut, "wrote the recovery copy %s\n", j.planned.Storage.Copy)
 }
 
 // lead runs the passes that are left.
@@ -154,7 +160,7 @@ func (j *rotationJob) lead(ctx context.Context) error {
 		if stale := pass.planned.Rotation.StalePods; state.Pass == rotation.Use && state.KeepPods && !j.mayKeep(stale) {
 			return &statusError{exitRefused, fmt.Sprintf("these pods may still hold the old secrets: %s; restart them, and drop the old secrets with %s", strings.Join(stale, ", "), j.again())}
 		}
-		if err := j.store(ctx, j.file.Bundle.Next(time.Now())); err != nil {
+		if err := j.file.Write(ctx, j.file.Bundle.Next(time.Now())); err != nil {
 			return err
 		}
 	}
@@ -215,7 +221,10 @@ func (j *rotationJob) report() error {
 	} else if j.first.Rotation.Has(rotation.RetiredKeys) {
 		done = "removed"
 	}
-	say(j.s.errOut, "\n%s %s of %s: commit %s, or update your copy of it\n", done, strings.Join(j.planned.names(), ", "), j.flags.Cluster, rootForReports(j.file.Path))
+	say(j.s.errOut, "\n%s %s of %s: %s\n", done, strings.Join(j.planned.names(), ", "), j.flags.Cluster, adviseSharing(j.file.Path, j.planned.Storage))
+	if pods := j.planned.TalosconfigPods; len(pods) > 0 {
+		say(j.s.errOut, "Restart these pods, unless they reload their talosconfig: %s\n", strings.Join(pods, ", "))
+	}
 	return nil
 }
 
@@ -234,8 +243,8 @@ func (j *rotationJob) planStage(ctx context.Context, r *web.UpgradeRequest) (pla
 			return plan, &statusError{exitRefused, "the secrets bundle cannot be used: run `provision inventory validate`"}
 		}
 		if !deadline.IsZero() && time.Now().After(deadline) {
-			return plan, &statusError{exitRefused, fmt.Sprintf("the daemon has another stage of the rotation than %s: commit and push that file, or pull if it is outdated; then run %s",
-				rootForReports(j.file.Path), j.again())}
+			return plan, &statusError{exitRefused, fmt.Sprintf("the daemon has another stage of the rotation than %s: %s; then run %s",
+				rootForReports(j.file.Path), j.adviseDelivery(ctx), j.again())}
 		}
 		if deadline.IsZero() {
 			deadline = time.Now().Add(reloadTime)

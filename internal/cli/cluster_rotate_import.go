@@ -21,8 +21,9 @@ type importedSecrets struct {
 	Cluster string `json:"cluster"`
 	File    string `json:"file"`
 	// Secrets are the names of those that differ from the cluster's.
-	Secrets []string `json:"secrets"`
-	Written bool     `json:"written"`
+	Secrets []string           `json:"secrets"`
+	Written bool               `json:"written"`
+	Storage bundlefile.Storage `json:"storage,omitzero"`
 }
 
 // importSecrets updates the secrets bundle of a cluster from its control planes, after another tool has rotated some secrets. It changes
@@ -44,6 +45,11 @@ func (s *session) importSecrets(ctx context.Context, cluster, talosconfig string
 		return &statusError{exitRefused, "nothing was written: " + err.Error()}
 	}
 	result := importedSecrets{Cluster: cluster, File: file.Path, Secrets: append([]string{}, changed...)}
+	if len(changed) > 0 {
+		if result.Storage, err = s.planStorage(ctx, file, next, nil); err != nil {
+			return &statusError{exitRefused, "nothing was written: " + err.Error()}
+		}
+	}
 	if !s.asJSON {
 		result.printPlan(s)
 	}
@@ -52,10 +58,10 @@ func (s *session) importSecrets(ctx context.Context, cluster, talosconfig string
 			return err
 		}
 		if err := file.Write(ctx, next); err != nil {
-			return &statusError{exitFailed, err.Error()}
+			return withWriteStatus(err)
 		}
 		result.Written = true
-		say(s.errOut, "wrote %s: commit it, or replace its other copies if git ignores it\n", file.Path)
+		say(s.errOut, "wrote the secrets bundle: %s\n", adviseSharing(file.Path, result.Storage))
 	}
 	if len(changed) == 0 || result.Written {
 		err = s.renewTalosconfig(ctx, cluster, next)
@@ -81,6 +87,7 @@ func (r importedSecrets) printPlan(s *session) {
 		titles = append(titles, secret.Title)
 	}
 	sayList(s.out, fmt.Sprintf("The control planes of %s run these secrets, which replace those in %s", r.Cluster, r.File), titles)
+	printStorage(s.out, r.File, r.Storage)
 	if s.flags.dryRun {
 		say(s.out, "Nothing was written.\n")
 	}

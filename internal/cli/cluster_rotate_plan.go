@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/setup/bundlefile"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -28,9 +29,14 @@ type rotationPlan struct {
 	Leaks   []plannedLeak   `json:"leaks"`
 	Nodes   []string        `json:"nodes"`
 	// RestartsPods is true if older pods are restarted. StalePods are those that may hold the old secrets now.
-	RestartsPods bool     `json:"restartsPods,omitempty"`
-	StalePods    []string `json:"stalePods,omitempty"`
-	Refusals     []string `json:"refusals"`
+	RestartsPods bool               `json:"restartsPods,omitempty"`
+	StalePods    []string           `json:"stalePods,omitempty"`
+	Refusals     []string           `json:"refusals"`
+	Warnings     []string           `json:"warnings,omitempty"`
+	Storage      bundlefile.Storage `json:"storage,omitzero"`
+	// TalosconfigPods mount a talosconfig that Talos replaces. MetricsPods read the kubelets, whose certificates change.
+	TalosconfigPods []string `json:"talosconfigPods,omitempty"`
+	MetricsPods     []string `json:"metricsPods,omitempty"`
 }
 
 type plannedSecret struct {
@@ -49,7 +55,7 @@ type plannedLeak struct {
 	Note       string   `json:"note,omitempty"`
 }
 
-func (p rotationPlan) names() (names []string) {
+func (p *rotationPlan) names() (names []string) {
 	for _, s := range p.Secrets {
 		if s.Rotates {
 			names = append(names, s.Name)
@@ -87,6 +93,13 @@ func (j *rotationJob) plan(ctx context.Context) error {
 		j.first = j.first.KeepingPods()
 	}
 	j.describe(cmp.Or(j.first.Rotation, j.file.Bundle.Rotation), reasons)
+	j.findAffectedPods(ctx)
+	if j.planned.Storage, err = j.s.planStorage(ctx, j.file, j.first, j.planned.names()); err != nil {
+		j.planned.Refusals = append(j.planned.Refusals, err.Error())
+	}
+	if j.file.Bundle.Rotation != nil && len(j.planned.Storage.Removed) > 0 {
+		j.planned.warn("the removed recipients could already read the new secrets of this rotation: finish it, and rotate again")
+	}
 	if j.file.Bundle.Rotation == nil {
 		return j.checkBeginning(ctx, rollout)
 	}
@@ -174,9 +187,24 @@ func (j *rotationJob) describe(state *rotation.State, reasons map[string]string)
 		}
 		p.Secrets = append(p.Secrets, row)
 	}
+	p.describeLeaks()
+}
+
+func (p *rotationPlan) warn(format string, args ...any) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (p *rotationPlan) describeLeaks() {
+	var replaced []string
+	if !p.Reverts {
+		replaced = p.names()
+	}
 	for _, leak := range rotation.Leaks {
-		stays := slices.DeleteFunc(slices.Clone(leak.Secrets), func(name string) bool { return state.Has(name) && !state.Reverted })
-		p.Leaks = append(p.Leaks, plannedLeak{File: leak.File, Contains: leak.Secrets, StaysValid: stays, Note: leak.Note})
+		p.Leaks = append(p.Leaks, plannedLeak{File: leak.File, Contains: leak.Secrets, StaysValid: leak.ValidAfter(replaced), Note: leak.Note})
+	}
+	kept := slices.DeleteFunc(rotation.Rotatable(), func(name string) bool { return slices.Contains(replaced, name) })
+	if len(kept) > 0 && !p.Reverts {
+		p.warn("this does not lock out the holder of a leaked admin credential, because it keeps %s: after a leak, rotate those too; the plan gives the reason for each", strings.Join(kept, ", "))
 	}
 }
 
@@ -211,10 +239,18 @@ func (j *rotationJob) checkBeginning(ctx context.Context, plan upgrade.Plan) err
 		return nil
 	}
 	older, err := j.olderSnapshots(ctx)
-	if len(older) > 0 {
+	switch {
+	case errors.Is(err, web.ErrInvalid) && j.flags.NoSnapshot: // no storage is configured
+	case errors.Is(err, web.ErrInvalid):
+		refuse("older etcd snapshots may need a retired key, and there is no backup storage in provision.yaml to look in: use the file that has it; or, if you need none of them, run `%s`",
+			j.s.flags.propose("cluster rotate", "--drop-retired-keys", "--no-snapshot"))
+	case err != nil:
+		refuse("older etcd snapshots may need a retired key, and they cannot be listed: %v", err)
+	case len(older) > 0:
 		refuse("these etcd snapshots may need a retired key: %s; wait until the retention has removed them, or delete them", strings.Join(older, ", "))
 	}
-	return err
+	j.planned.warn("Secrets in older snapshots that you keep elsewhere, and in the remains-* files of a restore, become unreadable")
+	return ctx.Err()
 }
 
 // olderSnapshots returns the stored snapshots from before the latest rotation of the encryption key ended.
@@ -226,9 +262,6 @@ func (j *rotationJob) olderSnapshots(ctx context.Context) (older []string, err e
 		}
 	}
 	all, err := j.d.Snapshots(ctx, j.flags.Cluster)
-	if errors.Is(err, web.ErrInvalid) { // no storage is configured
-		return nil, nil
-	}
 	for _, s := range all {
 		if !s.Taken.After(retired) {
 			older = append(older, s.Location)
@@ -243,6 +276,9 @@ func (j *rotationJob) review() error {
 		err = j.s.printJSON(j.planned)
 	} else if !j.s.asJSON {
 		err = j.tellPlan()
+	}
+	for _, warning := range j.planned.Warnings {
+		say(j.s.errOut, "warning: %s\n", warning)
 	}
 	if refusals := j.planned.Refusals; err == nil && len(refusals) > 0 {
 		return &statusError{exitRefused, "refused, and nothing was touched:\n" + strings.Join(refusals, "\n")}
@@ -270,7 +306,8 @@ func (j *rotationJob) tellPlan() error {
 			strings.TrimSuffix("; "+leak.Note, "; "), cmp.Or(strings.Join(leak.StaysValid, ", "), "nothing"))
 	}
 	if p.RestartsPods {
-		say(out, "\nWhen the control planes have switched, pods that mount a service account token are restarted, under their disruption budgets.\n")
+		say(out, "\nWhen the control planes have switched, pods that mount a service account token or kube-root-ca.crt are evicted, under their disruption budgets. "+
+			"They lose their emptyDir data. Bare pods and the pods of Jobs are only listed.\n")
 	}
 	if slices.Contains(p.names(), rotation.TrustdToken) && (p.Passes[0] == rotation.Accept || p.Reverts) {
 		say(out, "\nThe control planes get the trustd token first. From then until its own turn, a worker must not reboot or wait for 12 hours: it would lose its Talos API.\n")
@@ -278,6 +315,9 @@ func (j *rotationJob) tellPlan() error {
 	if len(p.StalePods) > 0 {
 		say(out, "\nThese pods started before the switch, and may still hold the old secrets: %s\n", strings.Join(p.StalePods, ", "))
 	}
+	p.printAffectedPods(out)
+	say(out, "\n")
+	printStorage(out, p.Bundle, p.Storage)
 	passes := make([]string, 0, len(p.Passes))
 	for _, pass := range p.Passes {
 		passes = append(passes, string(pass))

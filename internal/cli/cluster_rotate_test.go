@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -23,6 +25,24 @@ func TestARotationTellsAWithdrawnRolloutFromARefusedOne(t *testing.T) {
 	} {
 		if got := tt.job.wasWithdrawn(); got != tt.want {
 			t.Errorf("%s: withdrawn is %v", name, got)
+		}
+	}
+}
+
+func TestWhatStaysValidIncludesWhatTheHolderCanHaveRead(t *testing.T) {
+	t.Parallel()
+	fixed := []string{rotation.EtcdCA, rotation.ClusterSecret}
+	for _, tt := range []struct {
+		rotated, stays []string
+		warnings       int
+	}{
+		{[]string{rotation.TalosCA}, append(rotation.Rotatable()[1:], fixed...), 1},
+		{rotation.Rotatable(), fixed, 0},
+	} {
+		var j rotationJob
+		j.describe(&rotation.State{Pass: rotation.Accept, Secrets: tt.rotated}, nil)
+		if got := j.planned.Leaks[0]; got.File != "talosconfig" || !slices.Equal(got.StaysValid, tt.stays) || len(j.planned.Warnings) != tt.warnings {
+			t.Errorf("after %q: %+v, warnings %q", tt.rotated, got, j.planned.Warnings)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/internal/setup/gitignore"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/health"
@@ -161,8 +160,8 @@ func (a *app) configRender(ctx context.Context, out string) error {
 		_, err := a.out.Write(config.Data())
 		return err
 	}
-	if err := gitignore.AddInProject(out); err != nil {
-		say(a.errOut, "warning: %v\n", err)
+	if err := a.keepOutOfGit(ctx, out); err != nil {
+		return err
 	}
 	if err := replaceFile(out, config.Data()); err != nil {
 		return &statusError{exitFailed, fmt.Sprintf("write %s: %v", out, err)}

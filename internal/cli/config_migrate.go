@@ -20,7 +20,7 @@ func configMigrateCommand(a *app) *cobra.Command {
 		Use:   "migrate",
 		Short: "Rewrite a cluster's patches for the config documents of Talos 1.14; touches no node",
 		Long: `migrate moves the v1alpha1 keys of a cluster's patches into the documents of Talos 1.14,
-and raises its versionContract. Comments, templates and sops recipients are kept. New patches
+and raises its versionContract. Comments, templates and encryption are kept. New patches
 write out what v1alpha1 implied, and switch off the defaults that are new in the contract.
 A section without an equivalent stays in v1alpha1.
 
@@ -49,6 +49,9 @@ configuration or inventory error; 3 refused, or not confirmed. It writes all fil
 
 func (a *app) configMigrate(ctx context.Context, dryRun bool) error {
 	s, err := a.openForCluster(ctx)
+	if err == nil && !dryRun {
+		err = s.finishInterruptedWrites(ctx, s.config.Inventory)
+	}
 	if err == nil {
 		err = s.readNodes("")
 	}
@@ -109,8 +112,7 @@ func printMigration(w io.Writer, p *migrate.Plan) {
 			say(w, "%s\n", lines(f.Diff))
 			continue
 		}
-		protection := map[string]string{migrate.Encrypted: " (encrypted with sops)", migrate.Ignored: " (secret, ignored by git)"}[f.Protection]
-		say(w, "%s\n\n", strings.TrimSuffix(f.Action+" "+f.Path+protection+": "+strings.Join(f.Kinds, ", "), ": "))
+		say(w, "%s\n\n", strings.TrimSuffix(f.Action+" "+f.Path+describeProtection(f.Protection, f.Recipients)+": "+strings.Join(f.Kinds, ", "), ": "))
 	}
 	for _, k := range p.Kept {
 		say(w, "%s stays in v1alpha1: %s.\n", k.Section, k.Reason)

@@ -38,6 +38,9 @@ func (a *app) readInventory(c settings.File) (*inventory.Tree, inventory.Finding
 	if r.err != nil {
 		err = &statusError{exitUsage, r.err.Error()}
 	}
+	if err == nil {
+		a.warnOfWorkingTree(context.Background(), c.Inventory, r.tree.Nodes)
+	}
 	return r.tree, r.findings, err
 }
 

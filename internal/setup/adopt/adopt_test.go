@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -100,10 +101,10 @@ func TestAFileInTheWayIsKeptAndAllOthersAreTakenBack(t *testing.T) {
 	configs := filepath.Join(dir, "configs", "prod")
 	p := Plan{
 		options: Options{Inventory: dir, Configs: configs},
-		Files:   []File{{Path: filepath.Join(configs, "all", "secrets.yaml"), Protection: Ignored, data: []byte("secret")}},
+		Files:   []File{{Path: filepath.Join(configs, "all", "secrets.yaml"), Protection: protection.Ignored, data: []byte("secret")}},
 		changes: []discovery.Change{{File: "edited.yaml", Before: []byte("mine"), After: []byte("new")}, {File: "prod/new.yaml", After: []byte("new")}, {File: "late.yaml", After: []byte("new")}},
 	}
-	if err := p.Write(); err == nil {
+	if err := p.Write(t.Context()); err == nil {
 		t.Error("there is no error")
 	}
 	left, err := os.ReadDir(dir)

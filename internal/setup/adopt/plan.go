@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -73,18 +74,14 @@ type Override struct {
 // File is a file to write.
 type File struct {
 	Path string `json:"path"`
-	// Protection is Encrypted or Ignored for a file with secrets.
-	Protection string `json:"protection,omitempty"`
+	// Protection is set for a file with secrets.
+	Protection protection.Level `json:"protection,omitempty"`
+	// Recipients can decrypt a file of sops.
+	Recipients []string `json:"recipients,omitempty"`
 	// Review are the keys of a plain patch that have URLs, domains or free text.
 	Review []string `json:"review,omitempty"`
 	data   []byte   // nil for a file of the inventory
 }
-
-// The protections.
-const (
-	Encrypted = "sops"
-	Ignored   = "gitignore"
-)
 
 func (p *Plan) note(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
@@ -128,6 +125,9 @@ func (c *Cluster) Plan(ctx context.Context, o Options) (*Plan, error) {
 	}
 	for _, change := range p.changes {
 		p.Files = append(p.Files, File{Path: filepath.Join(o.Inventory, change.File)})
+	}
+	if err := p.fileSet().Check(ctx); err != nil {
+		return p, refuse("%w", err)
 	}
 	return p, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/internal/setup/sops"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -27,17 +28,18 @@ func (p *Plan) protect(ctx context.Context, files []machineconfig.DerivedFile) e
 		switch i := slices.IndexFunc(names, func(name string) bool { return rules.Cover(filepath.Join(dir, name)) }); {
 		case !derived.Secret:
 		case i < 0:
-			f.Protection = Ignored
+			f.Protection = protection.Ignored
 		default:
-			f.Protection, name = Encrypted, names[i]
+			f.Protection, name = protection.Sops, names[i]
 			if f.data, err = rules.Encrypt(ctx, filepath.Join(dir, name), f.data); err != nil {
 				return refuse("%w", err)
 			}
+			f.Recipients = sops.Recipients(f.data)
 		}
 		f.Path = filepath.Join(p.options.Configs, name)
 		p.Files = append(p.Files, f)
 	}
-	if slices.ContainsFunc(p.Files, func(f File) bool { return f.Protection == Ignored }) {
+	if slices.ContainsFunc(p.Files, func(f File) bool { return f.Protection == protection.Ignored }) {
 		why := "there is no .sops.yaml"
 		if rules.File != "" {
 			why = fmt.Sprintf("%s has no rule for them", rules.File)

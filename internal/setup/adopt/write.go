@@ -1,11 +1,13 @@
 package adopt
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 
-	"github.com/talos-provision/provision/internal/setup/journal"
+	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/layout"
+	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -23,38 +25,21 @@ func checkUnused(o Options) error {
 	return nil
 }
 
-// Write writes all files, or none. The inventory comes last, so that it never names a missing file.
-func (p *Plan) Write() error { return journal.Run(p.write) }
+// Write writes all files, or none.
+func (p *Plan) Write(ctx context.Context) error { return p.fileSet().Write(ctx, p.options.Inventory) }
 
-func (p *Plan) write(j *journal.Journal) error {
-	if err := p.ignoreSecrets(j); err != nil {
-		return err
-	}
+// fileSet has the inventory last, so that it never names a missing file.
+func (p *Plan) fileSet() *fileset.Set {
+	set := new(fileset.Set)
 	for _, f := range p.Files {
-		if f.data == nil {
-			continue
+		if f.Protection == protection.Ignored {
+			name, _ := filepath.Rel(p.options.Configs, f.Path) // the path was joined from both
+			set.Ignore(p.options.Configs, filepath.ToSlash(name))
 		}
-		if err := j.Create(f.Path, f.data, f.Protection != ""); err != nil {
-			return err
-		}
-	}
-	for _, c := range p.changes {
-		if err := j.Change(p.options.Inventory, c); err != nil {
-			return err
+		if f.data != nil {
+			set.Add(fileset.File{Path: f.Path, After: f.data, Secret: f.Protection != ""})
 		}
 	}
-	return nil
-}
-
-func (p *Plan) ignoreSecrets(j *journal.Journal) error {
-	dir := p.options.Configs
-	var names []string
-	for _, f := range p.Files {
-		if name, err := filepath.Rel(dir, f.Path); err != nil {
-			return err
-		} else if f.Protection == Ignored {
-			names = append(names, filepath.ToSlash(name))
-		}
-	}
-	return j.Ignore(dir, names...)
+	set.AddInventory(p.options.Inventory, p.changes)
+	return set
 }

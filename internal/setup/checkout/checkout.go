@@ -34,6 +34,15 @@ func Head(folder string) string {
 	return head.Hash().String()
 }
 
+// HasCommit reports whether the repository around a folder has a commit.
+func HasCommit(folder, hash string) bool {
+	repository, err := open(folder)
+	if err == nil {
+		_, err = repository.CommitObject(plumbing.NewHash(hash))
+	}
+	return err == nil
+}
+
 // Commit describes a commit. Its texts are as git has them, and may be hostile.
 type Commit struct{ Hash, Author, Subject string }
 

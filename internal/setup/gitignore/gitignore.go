@@ -25,23 +25,28 @@ func Add(dir string, names ...string) error {
 	return nil
 }
 
-func add(file string, names []string) error {
-	content, err := os.ReadFile(file)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
+// MissingLines returns the text to append to a .gitignore, so that it covers some files.
+func MissingLines(content []byte, names ...string) (added string) {
 	lines := strings.Split(strings.ReplaceAll(string(content), "\r\n", "\n"), "\n")
-	added := ""
 	for _, name := range names {
 		if line := "/" + literal.Replace(name); !slices.Contains(lines, line) && !slices.Contains(lines, "!"+line) {
 			added += line + "\n"
 		}
 	}
+	if added != "" && lines[len(lines)-1] != "" {
+		added = "\n" + added
+	}
+	return added
+}
+
+func add(file string, names []string) error {
+	content, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	added := MissingLines(content, names...)
 	if added == "" {
 		return nil
-	}
-	if lines[len(lines)-1] != "" {
-		added = "\n" + added
 	}
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {

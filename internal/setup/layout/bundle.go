@@ -1,10 +1,12 @@
 package layout
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 
+	"github.com/talos-provision/provision/internal/setup/sops"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -24,13 +26,16 @@ type bundle struct {
 type Encrypter func(file string, text []byte) ([]byte, error)
 
 // newBundle returns the bundle to write, if any: the copy of a given one, or the generated one.
-func (in *Inputs) newBundle(generated machineconfig.Files) (machineconfig.Files, error) {
+func (in *Inputs) newBundle(ctx context.Context, generated machineconfig.Files) (machineconfig.Files, error) {
 	files := in.bundle.missing
 	if in.bundle.secrets == nil {
 		files = generated.Only(machineconfig.SecretsFile)
 	}
-	if in.Encrypt == nil {
-		return files, nil
+	files, err := files.Replace(encryptedSecretsFile, encryptedSecretsFile, func(given []byte) ([]byte, error) {
+		return sops.UpdateKeys(ctx, in.path(encryptedSecretsFile), given)
+	})
+	if err != nil || in.Encrypt == nil {
+		return files, err
 	}
 	return files.Replace(machineconfig.SecretsFile, encryptedSecretsFile, func(text []byte) ([]byte, error) {
 		return in.Encrypt(in.path(machineconfig.SecretsFile), text)
@@ -60,7 +65,7 @@ func (in *Inputs) findBundle(given string) (bundle, error) {
 		}
 	}
 	if config := in.talosconfig(); config != nil {
-		if renewed, err := b.secrets.RenewTalosconfig(config); renewed || err != nil { // Write stores the result
+		if renewed, err := b.secrets.RenewTalosconfig(config); renewed || err != nil { // Stage stores the result
 			return b, err
 		}
 		if c := config.Contexts[in.layout.Name]; c != nil && !b.secrets.HasAuthority(c.CA) {

@@ -7,14 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
 
-	"github.com/google/renameio/v2"
-
-	"github.com/talos-provision/provision/internal/setup/gitignore"
+	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -22,7 +21,6 @@ const (
 	// recordFile says from what the files beside it were generated. It has no secret and belongs into
 	// git, so that a clone without the keys is not taken for a new cluster.
 	recordFile = ".generated.json"
-	stagingDir = ".staging"
 )
 
 // secretFiles contain keys of the cluster.
@@ -59,13 +57,24 @@ func (c *Configs) path(name string) string { return filepath.Join(c.Dir, name) }
 
 func (c *Configs) has(name string) bool { return exists(c.path(name)) }
 
-// sum returns "" for a file that cannot be read.
-func sum(file string) string {
-	content, err := os.ReadFile(file)
-	if err != nil {
+// sum returns "" for a file that has no content, or that could not be read.
+func sum(content []byte) string {
+	if len(content) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%x", sha256.Sum256(content))
+}
+
+// contentsOf returns generated files by their names. They only show their content to a conversion.
+func contentsOf(files machineconfig.Files) map[string][]byte {
+	contents := map[string][]byte{}
+	for _, name := range files.Names() {
+		_, _ = files.Replace(name, name, func(text []byte) ([]byte, error) {
+			contents[name] = text
+			return text, nil
+		})
+	}
+	return contents
 }
 
 // Complete fills in what a person has not said again, and finds the cluster's secrets. A cluster never
@@ -100,62 +109,54 @@ func (c *Configs) Complete(want machineconfig.Cluster, runs bool) (machineconfig
 	return want, err
 }
 
-// protect makes the folder, and keeps its secrets out of git.
-func (c *Configs) protect() error {
-	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
-		return fmt.Errorf("create the configs directory: %w", err)
-	}
-	return gitignore.Add(c.Dir, slices.Concat(secretFiles, []string{stagingDir})...)
-}
-
-// Create writes the files, unless one of them exists.
-func (c *Configs) Create(from machineconfig.Cluster, files machineconfig.Files) error {
-	if !slices.ContainsFunc(files.Names(), c.has) { // otherwise Write refuses, and nothing may change
-		if err := c.protect(); err != nil {
-			return err
+// stage adds files of the folder to a set, and returns their names. A secrets bundle is never replaced.
+func (c *Configs) stage(set *fileset.Set, contents map[string][]byte) ([]string, error) {
+	set.PrivateDir = c.Dir
+	names := slices.Sorted(maps.Keys(contents))
+	for _, name := range names {
+		isBundle := name == machineconfig.SecretsFile || name == encryptedSecretsFile
+		f := fileset.File{Path: c.path(name), After: contents[name], Secret: isBundle || slices.Contains(secretFiles, name)}
+		switch {
+		case !isBundle:
+			set.Put(f)
+		case c.has(name):
+			return nil, fmt.Errorf("%w: %s exists, and without it a cluster cannot be reached or scaled: pass it with --secrets to generate configs from it, or write to another directory", machineconfig.ErrExists, f.Path)
+		default:
+			set.Add(f)
 		}
 	}
-	if err := files.Write(c.Dir); err != nil {
-		return err
-	}
-	return c.record(from, files, files.Names())
+	return names, nil
 }
 
-// Update writes the files that are missing or out of date, and returns their names. It writes none
-// if one of them was edited.
-func (c *Configs) Update(from machineconfig.Cluster, files machineconfig.Files) (written []string, err error) {
-	staging := c.path(stagingDir)
-	if err := errors.Join(c.protect(), os.RemoveAll(staging)); err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(staging)) }()
-	if err := files.Write(staging); err != nil {
-		return nil, err
-	}
+// StageNew adds the files to a set, unless one of them exists.
+func (c *Configs) StageNew(set *fileset.Set, from machineconfig.Cluster, files machineconfig.Files) error {
 	from.KubernetesVersion = files.KubernetesVersion
+	names, err := c.stageWithRecord(set, from, contentsOf(files))
+	if i := slices.IndexFunc(names, c.has); i >= 0 {
+		return fmt.Errorf("%w: %s exists: move it away, or write to another directory", machineconfig.ErrExists, c.path(names[i]))
+	}
+	return err
+}
+
+// StageUpdate adds the files that are missing or out of date to a set, and returns their names. It fails if one of them was edited.
+func (c *Configs) StageUpdate(set *fileset.Set, from machineconfig.Cluster, files machineconfig.Files) ([]string, error) {
+	from.KubernetesVersion = files.KubernetesVersion
+	generated, due := contentsOf(files), map[string][]byte{}
 	for _, name := range files.Names() {
-		switch now, next := sum(c.path(name)), sum(filepath.Join(staging, name)); {
+		present, _ := fileset.Read(c.path(name)) // a file that cannot be read counts as edited
+		switch now, next := sum(present), sum(generated[name]); {
 		case !c.has(name):
-			written = append(written, name)
+			due[name] = generated[name]
 		case now == next:
 			c.Sums[name] = now
 		case next == c.Sums[name] || !c.outdated(name, from):
 		case now != "" && now == c.Sums[name]:
-			written = append(written, name)
+			due[name] = generated[name]
 		case name != machineconfig.TalosconfigFile: // talosctl edits this one, and its keys stay valid
 			return nil, fmt.Errorf("%w: %s must be regenerated, but may contain your edits: put them into a patch, and move the file away", ErrRefused, c.path(name))
 		}
 	}
-	// The secrets go first, because all other files can be made from them again.
-	if i := slices.Index(written, machineconfig.SecretsFile); i > 0 {
-		written[0], written[i] = written[i], written[0]
-	}
-	for _, name := range written {
-		if err := os.Rename(filepath.Join(staging, name), c.path(name)); err != nil {
-			return nil, fmt.Errorf("write the configs: %w: run the command again", err)
-		}
-	}
-	return written, c.record(from, files, written)
+	return c.stageWithRecord(set, from, due)
 }
 
 // outdated reports whether a file depends on something that has changed.
@@ -167,20 +168,22 @@ func (c *Configs) outdated(name string, want machineconfig.Cluster) bool {
 	return !reflect.DeepEqual(want, c.From)
 }
 
-func (c *Configs) record(from machineconfig.Cluster, files machineconfig.Files, written []string) error {
+func (c *Configs) stageWithRecord(set *fileset.Set, from machineconfig.Cluster, contents map[string][]byte) ([]string, error) {
 	c.From = from
-	c.From.KubernetesVersion = files.KubernetesVersion
 	if from.Secrets == c.path(machineconfig.SecretsFile) {
 		c.From.Secrets = ""
 	}
-	for _, name := range written {
+	for name, content := range contents {
 		if name != machineconfig.SecretsFile { // without a sum, it can never be replaced
-			c.Sums[name] = sum(c.path(name))
+			c.Sums[name] = sum(content)
 		}
 	}
-	content, err := json.MarshalIndent(c, "", "  ")
+	record, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return renameio.WriteFile(c.path(recordFile), append(content, '\n'), 0o644, renameio.WithTempDir(c.Dir))
+	set.Ignore(c.Dir, secretFiles...)
+	names, err := c.stage(set, contents)
+	set.Put(fileset.File{Path: c.path(recordFile), After: append(record, '\n')})
+	return names, err
 }

@@ -2,6 +2,7 @@ package layout
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,11 +11,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/renameio/v2"
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
 	"github.com/talos-provision/provision/internal/config/patches"
-	"github.com/talos-provision/provision/internal/setup/gitignore"
+	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -138,48 +138,35 @@ func (in *Inputs) PlainBundle() bool {
 	return samePath(in.bundle.path, in.path(machineconfig.SecretsFile))
 }
 
-// Write writes the files that are missing or out of date, and returns their names. The secrets go first,
-// because all other files can be made again.
-func (in *Inputs) Write(from machineconfig.Cluster, files machineconfig.Files) (written []string, err error) {
-	bundle, err := in.newBundle(files)
+// Stage adds the files that are missing or out of date to a set, and returns their names.
+func (in *Inputs) Stage(ctx context.Context, set *fileset.Set, from machineconfig.Cluster, files machineconfig.Files) ([]string, error) {
+	bundle, err := in.newBundle(ctx, files)
 	if err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(in.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create the configs directory: %w", err)
-	}
-	if err := gitignore.Add(in.Dir, machineconfig.SecretsFile, machineconfig.TalosconfigFile); err != nil {
-		return nil, err
-	}
-	secrets := []machineconfig.Files{bundle}
-	if !in.has(machineconfig.TalosconfigFile) {
-		secrets = append(secrets, files.Only(machineconfig.TalosconfigFile))
+	contents := contentsOf(bundle)
+	if name := machineconfig.TalosconfigFile; !in.has(name) {
+		contents[name] = contentsOf(files)[name]
 	} else if updated, err := in.updateTalosconfig(from); err != nil {
 		return nil, err
-	} else if updated {
-		written = append(written, machineconfig.TalosconfigFile)
+	} else if updated != nil {
+		contents[name] = updated
 	}
-	for _, f := range secrets {
-		if err := f.Write(in.Dir); err != nil {
-			return nil, err
-		}
-		written = append(written, f.Names()...)
+	if in.subnets != "" {
+		contents[subnetsFile] = []byte(in.subnets)
 	}
-	patches := map[string]string{subnetsFile: in.subnets}
 	if !in.has(commonPatches) && slices.ContainsFunc(in.layout.Nodes, func(n *Node) bool { return n.takesInputs() && !n.GeneratesConfig() }) {
-		patches[commonFile] = commonText
+		contents[commonFile] = []byte(commonText)
 	}
-	for name, text := range patches {
-		if text == "" {
-			continue
+	for _, file := range in.recipes {
+		if file.Text == "" {
+			set.Put(fileset.File{Path: in.path(file.Path)})
+		} else {
+			contents[file.Path] = []byte(file.Text)
 		}
-		if err := errors.Join(os.MkdirAll(in.path(commonPatches), 0o750), renameio.WriteFile(in.path(name), []byte(text), 0o644, renameio.WithTempDir(in.Dir))); err != nil {
-			return nil, fmt.Errorf("write the patches: %w", err)
-		}
-		written = append(written, name)
 	}
-	recipes, err := in.writeRecipes()
-	return slices.Sorted(slices.Values(append(written, recipes...))), err
+	set.Ignore(in.Dir, machineconfig.SecretsFile, machineconfig.TalosconfigFile)
+	return in.stage(set, contents)
 }
 
 // talosconfig returns nil if the file is missing, encrypted or broken.
@@ -193,27 +180,24 @@ func (in *Inputs) talosconfig() *clientconfig.Config {
 }
 
 // updateTalosconfig gives the talosconfig the addresses of the nodes if this command has changed them, and a new certificate if its
-// CA was rotated. The rest stays, because talosctl edits the file too.
-func (in *Inputs) updateTalosconfig(to machineconfig.Cluster) (updated bool, err error) {
+// CA was rotated. The rest stays, because talosctl edits the file too. It returns the new content, or nil.
+func (in *Inputs) updateTalosconfig(to machineconfig.Cluster) ([]byte, error) {
 	config := in.talosconfig()
 	if config == nil {
-		return false, nil
+		return nil, nil
 	}
-	if updated, err = in.bundle.secrets.RenewTalosconfig(config); err != nil {
-		return false, err
+	updated, err := in.bundle.secrets.RenewTalosconfig(config)
+	if err != nil {
+		return nil, err
 	}
 	moved := slices.ContainsFunc(in.layout.Nodes, func(n *Node) bool { return n.IP != n.before.IP || n.Role() != n.before.Labels[RoleLabel] })
 	if section := config.Contexts[to.Name]; moved && section != nil {
 		section.Endpoints, section.Nodes, updated = to.Endpoints, to.Nodes, true
 	}
 	if !updated {
-		return false, nil
+		return nil, nil
 	}
-	data, err := config.Bytes()
-	if err != nil {
-		return false, err
-	}
-	return true, renameio.WriteFile(in.path(machineconfig.TalosconfigFile), data, 0o600, renameio.WithTempDir(in.Dir))
+	return config.Bytes()
 }
 
 func exists(path string) bool {

@@ -4,9 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-
-	"github.com/google/renameio/v2"
 
 	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/internal/util/wording"
@@ -40,21 +37,4 @@ func (in *Inputs) planRecipe(name string, wanted *bool, was string) error {
 	}
 	in.recipes = append(in.recipes, file)
 	return nil
-}
-
-// writeRecipes writes the planned patches, and removes those without a text. It returns the written ones.
-func (in *Inputs) writeRecipes() (written []string, err error) {
-	for _, file := range in.recipes {
-		path := in.path(file.Path)
-		if file.Text == "" {
-			err = os.Remove(path)
-		} else {
-			err = errors.Join(os.MkdirAll(filepath.Dir(path), 0o750), renameio.WriteFile(path, []byte(file.Text), 0o644, renameio.WithTempDir(in.Dir)))
-			written = append(written, file.Path)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("write the patches: %w", err)
-		}
-	}
-	return written, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/setup/checkout"
+	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -64,6 +65,7 @@ type slot struct {
 type file struct {
 	machineconfig.Patch
 	stored  []byte
+	level   protection.Level
 	readers []*node
 	// fixed says why it cannot be rewritten.
 	fixed string
@@ -96,7 +98,7 @@ func readCluster(ctx context.Context, o Options) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c, c.findSlots()
+	return c, c.findSlots(ctx)
 }
 
 func (c *cluster) forEach(ctx context.Context, nodes []*node, do func(int, *node) error) error {
@@ -204,7 +206,7 @@ func (c *cluster) noteStranger(n inventory.Node) {
 	}
 }
 
-func (c *cluster) findSlots() error {
+func (c *cluster) findSlots(ctx context.Context) error {
 	known := map[string]*file{}
 	for _, n := range c.nodes {
 		byRole := slices.ContainsFunc(n.Patches(), func(r inventory.Reference) bool { return strings.Contains(r.Written, ".role") })
@@ -216,7 +218,7 @@ func (c *cluster) findSlots() error {
 					continue
 				}
 				if known[id] == nil {
-					known[id] = c.newFile(p)
+					known[id] = c.newFile(ctx, p)
 					c.files = append(c.files, known[id])
 				}
 				s.files, known[id].readers = append(s.files, known[id]), append(known[id].readers, n)
@@ -245,7 +247,7 @@ func (c *cluster) contains(path string) bool {
 	return err == nil && filepath.IsLocal(below)
 }
 
-func (c *cluster) newFile(p machineconfig.Patch) *file {
+func (c *cluster) newFile(ctx context.Context, p machineconfig.Patch) *file {
 	f := &file{Patch: p}
 	if p.Location.Command != nil {
 		f.fixed = "a command prints it"
@@ -263,6 +265,8 @@ func (c *cluster) newFile(p machineconfig.Patch) *file {
 	case input.Encrypted(f.stored) && input.SopsFormat(f.stored) != "yaml":
 		f.fixed = "sops has not encrypted it as YAML"
 	}
+	f.level = protection.Of(ctx, f.path(), f.stored)
+	f.Protected = f.Protected || f.level == protection.Filter
 	return f
 }
 

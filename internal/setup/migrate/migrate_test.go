@@ -233,10 +233,10 @@ func TestI9SecretsAreNeitherShownNorCopiedIntoAPlainFile(t *testing.T) {
 	}
 }
 
-func TestEncryptedPatchesKeepTheirRecipientsAndComments(t *testing.T) {
+func TestEncryptedPatchesGetTodaysRecipientsAndKeepTheirComments(t *testing.T) {
 	keys, colleague := needs.Sops(t), needs.NewKeys(t)
 	s := newSite(t, "v1.13", files{
-		".sops.yaml":        "creation_rules: [{age: " + needs.NewKeys(t).Recipient + "}]\n",
+		".sops.yaml":        "creation_rules: [{age: '" + keys.Recipient + "," + colleague.Recipient + "'}]\n",
 		"c/all/a.sops.yaml": "machine:\n  env:\n    # rotated in May\n    A: hunter1\ncluster:\n  apiServer:\n    env: {B: hunter2}\n",
 		"c/all/b.sops.yaml": "cluster:\n  inlineManifests:\n    - name: a\n      contents: '{apiVersion: v1, kind: Namespace, metadata: {name: hunter3}}'\n",
 	})
@@ -245,14 +245,15 @@ func TestEncryptedPatchesKeepTheirRecipientsAndComments(t *testing.T) {
 		command.Env = append(os.Environ(), "SOPS_AGE_KEY_FILE="+key)
 		return string(must(command.Output()))
 	}
-	both := keys.Recipient + "," + colleague.Recipient
+	leaving := needs.NewKeys(t).Recipient
+	both := keys.Recipient + "," + leaving
 	sops("", "--encrypt", "--age", both, "--in-place", s.path("c/all/a.sops.yaml"))
 	sops("", "--encrypt", "--age", both, "--encrypted-regex", "^contents$", "--in-place", s.path("c/all/b.sops.yaml"))
 	if shown := string(must(json.Marshal(s.migrate()))); strings.Contains(shown, "hunter") {
 		t.Error(shown)
 	}
 	for name, want := range map[string]string{"c/all/a.sops.yaml": "# rotated in May", "c/controlplane/a.sops.yaml": "B: hunter2", "c/all/b.sops.yaml": "KubeInlineManifestConfig"} {
-		if stored := s.files()[name]; strings.Contains(stored, "hunter") || !strings.Contains(sops(colleague.KeyFile, "--decrypt", s.path(name)), want) {
+		if stored := s.files()[name]; strings.Contains(stored, "hunter") || strings.Contains(stored, leaving) || !strings.Contains(sops(colleague.KeyFile, "--decrypt", s.path(name)), want) {
 			t.Errorf("%s:\n%s", name, stored)
 		}
 	}

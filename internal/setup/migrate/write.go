@@ -14,21 +14,18 @@ import (
 
 	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/setup/journal"
+	"github.com/talos-provision/provision/internal/setup/fileset"
+	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/internal/setup/sops"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
-// The values of File.Action and File.Protection.
+// The values of File.Action.
 const (
 	Create = "create"
 	Change = "change"
 	Remove = "remove"
-
-	Encrypted = "sops"
-	Ignored   = "gitignore"
 )
 
 // File is a file that a migration writes or removes.
@@ -36,9 +33,11 @@ type File struct {
 	Path   string `json:"path"`
 	Action string `json:"action"`
 	// Protection is set for a file with secrets. Then only the Kinds of its documents are shown, instead of a Diff.
-	Protection string   `json:"protection,omitempty"`
-	Kinds      []string `json:"kinds,omitempty"`
-	Diff       string   `json:"diff,omitempty"`
+	Protection protection.Level `json:"protection,omitempty"`
+	Kinds      []string         `json:"kinds,omitempty"`
+	Diff       string           `json:"diff,omitempty"`
+	// Recipients can decrypt a file of sops.
+	Recipients []string `json:"recipients,omitempty"`
 
 	before, after []byte // as they are stored
 }
@@ -67,6 +66,9 @@ func (a *attempt) plan(ctx context.Context) (*Plan, error) {
 		}
 		p.Files = append(p.Files, f)
 	}
+	if err := p.fileSet().Check(ctx); err != nil {
+		return nil, refuse("%v", err)
+	}
 	p.describe()
 	return p, nil
 }
@@ -92,7 +94,7 @@ func (p *Plan) describe() {
 		p.Notes = append(p.Notes, "Patches of "+names+" already have documents that the old contract rejects. They were taken for the keys that they replace, "+
 			"so only `provision config diff` shows whether they have the running values.")
 	}
-	if slices.ContainsFunc(p.Files, func(f File) bool { return f.Protection == Ignored }) {
+	if slices.ContainsFunc(p.Files, func(f File) bool { return f.Protection == protection.Ignored }) {
 		p.Notes = append(p.Notes, "Git ignores some of the files. Copy them to each host that has the old ones, together with the commit.")
 	}
 }
@@ -126,25 +128,55 @@ func (a *attempt) isDispensable(f *file) bool {
 }
 
 // addFile adds a patch that is protected like another file, which may be nil.
-func (p *Plan) addFile(ctx context.Context, f File, like *file, before, after string) (err error) {
+func (p *Plan) addFile(ctx context.Context, f File, like *file, before, after string) error {
 	f.Path, f.after = shown(f.Path), []byte(after)
-	switch {
-	case like != nil && input.Encrypted(like.stored):
-		if f.Protection, f.Kinds = Encrypted, kindsOf(after); f.Action != Remove {
-			if f.after, err = sops.EncryptLike(ctx, like.stored, f.after); err != nil {
-				return refuse("%s cannot be encrypted: %v", f.Path, err)
-			}
-		}
-	case like != nil && like.Protected && like.stored == nil: // only a comment is left of it
-	case like != nil && like.Protected:
-		f.Protection, f.Kinds = Ignored, kindsOf(after)
-	default:
-		f.Diff = unified(f.Path, before, after, 3)
-	}
-	if f.Protection != Encrypted && bytes.Contains(f.before, []byte("\r\n")) {
+	if bytes.Contains(f.before, []byte("\r\n")) && !input.Encrypted(f.before) {
 		f.after = bytes.ReplaceAll(f.after, []byte("\n"), []byte("\r\n"))
 	}
+	switch {
+	case like == nil || !like.Protected:
+		f.Diff = unified(f.Path, before, after, 3)
+	case like.stored != nil: // otherwise only a comment is left of it
+		f.Kinds = kindsOf(after)
+		if err := f.protectLike(ctx, like); err != nil {
+			return refuse("%s cannot get the secrets of %s: %v", f.Path, shown(like.path()), err)
+		}
+	}
 	p.Files = append(p.Files, f)
+	return nil
+}
+
+// protectLike keeps a file from everybody who cannot read the source of its values (I25).
+func (f *File) protectLike(ctx context.Context, source *file) error {
+	switch f.Protection = source.level; f.Protection {
+	case protection.Sops:
+		return f.encryptLike(ctx, source)
+	case protection.Filter:
+		if filter := protection.FilterOf(ctx, source.path()); protection.FilterOf(ctx, f.Path) != filter { // another one has another key
+			return fmt.Errorf("it lacks their git filter: give it filter=%s in .gitattributes", filter)
+		}
+	default:
+		f.Protection = protection.Ignored
+	}
+	return nil
+}
+
+func (f *File) encryptLike(ctx context.Context, source *file) error {
+	if f.Action == Remove {
+		return nil
+	}
+	plain := f.after
+	asSource, err := sops.Rewrite(ctx, source.path(), source.stored, plain)
+	if f.after = asSource; err == nil && f.Action == Create {
+		f.after, err = sops.Rewrite(ctx, f.Path, asSource, plain)
+	}
+	if err != nil {
+		return err
+	}
+	if err := sops.CheckNoWider(f.after, asSource); err != nil {
+		return fmt.Errorf("%w: give both files the same rule in .sops.yaml", err)
+	}
+	f.Recipients = sops.Recipients(f.after)
 	return nil
 }
 
@@ -176,29 +208,23 @@ func unified(path, before, after string, surrounding int) string {
 
 // Write writes all files or none. It takes them back unless they give the configs that were compared.
 func (p *Plan) Write(ctx context.Context) error {
-	return journal.Run(func(j *journal.Journal) error {
-		for _, f := range p.Files {
-			if err := f.write(j); err != nil {
-				return err
-			}
-		}
-		return p.result.verify(ctx)
-	})
+	set := p.fileSet()
+	set.Verify = func() error { return p.result.verify(ctx) }
+	return set.Write(ctx, p.result.Inventory)
 }
 
-func (f File) write(j *journal.Journal) error {
-	switch f.Action {
-	case Remove:
-		return j.Remove(f.Path, f.before)
-	case Change:
-		return j.Change("", discovery.Change{File: f.Path, Before: f.before, After: f.after})
-	}
-	if f.Protection == Ignored {
-		if err := j.Ignore(filepath.Dir(f.Path), filepath.Base(f.Path)); err != nil {
-			return err
+func (p *Plan) fileSet() *fileset.Set {
+	set := new(fileset.Set)
+	for _, f := range p.Files {
+		if f.Action == Create && f.Protection == protection.Ignored {
+			set.Ignore(filepath.Dir(f.Path), filepath.Base(f.Path))
 		}
+		if f.Action == Remove {
+			f.after = nil
+		}
+		set.Add(fileset.File{Path: f.Path, Before: f.before, After: f.after, Secret: f.Protection != ""})
 	}
-	return j.Create(f.Path, f.after, f.Protection != "")
+	return set
 }
 
 // verify reads the written files as every other command does.

@@ -1,6 +1,7 @@
 package sops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,6 +54,15 @@ func keyFileIn(home string) string {
 		return filepath.Join(home, "Library/Application Support", keyPath)
 	}
 	return filepath.Join(home, ".config", keyPath)
+}
+
+// UserHome returns the home directory of the person who runs this program, also under sudo. It is "" if there is none.
+func UserHome() string {
+	home := os.Getenv("HOME")
+	if uid := os.Getenv("SUDO_UID"); uid != "" && os.Geteuid() == 0 {
+		return cmp.Or(callersHome(uid), home)
+	}
+	return home
 }
 
 func callersHome(uid string) string {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -79,20 +78,23 @@ func groupsOf(encrypted []byte) (metadata, error) {
 	return m, nil
 }
 
-// rule returns the group as a creation rule spells it (config/config.go of sops).
-func (g keyGroup) rule() any {
-	type azureKey struct {
-		URL          string `yaml:"vaultUrl"`
-		Key, Version string
-	}
-	r := struct {
-		Age, PGP []string
-		KMS      any
-		GCP      any        `yaml:"gcp_kms"`
-		Azure    []azureKey `yaml:"azure_keyvault"`
-		Vault    []string   `yaml:"hc_vault"`
-		Huawei   any        `yaml:"hckms"`
-	}{KMS: g.KMS, GCP: g.GCP, Huawei: g.Huawei}
+// ruleGroup is a keyGroup as a creation rule spells it (config/config.go of sops).
+type ruleGroup struct {
+	Age, PGP []string
+	KMS      any
+	GCP      any        `yaml:"gcp_kms"`
+	Azure    []azureKey `yaml:"azure_keyvault"`
+	Vault    []string   `yaml:"hc_vault"`
+	Huawei   any        `yaml:"hckms"`
+}
+
+type azureKey struct {
+	URL          string `yaml:"vaultUrl"`
+	Key, Version string
+}
+
+func (g keyGroup) rule() ruleGroup {
+	r := ruleGroup{KMS: g.KMS, GCP: g.GCP, Huawei: g.Huawei}
 	for _, k := range g.Age {
 		r.Age = append(r.Age, k.Recipient)
 	}
@@ -108,32 +110,11 @@ func (g keyGroup) rule() any {
 	return r
 }
 
-// EncryptLike encrypts YAML for the recipients of another file, whatever the creation rules say by now. If the keys by which
-// that file selects its secrets would leave a further value readable, it encrypts all.
-func EncryptLike(ctx context.Context, model, plain []byte) ([]byte, error) {
-	m, err := groupsOf(model)
-	if err != nil {
-		return nil, err
-	}
-	data, err := m.encrypt(ctx, plain)
-	if known := readableValues(model); err == nil && slices.ContainsFunc(readableValues(data), func(v string) bool { return !slices.Contains(known, v) }) {
-		m.Selection = selection{EncryptedRegex: ".*"}
-		data, err = m.encrypt(ctx, plain)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if got, err := groupsOf(data); err != nil || got.Threshold != m.Threshold || !reflect.DeepEqual(got.Groups, m.Groups) {
-		return nil, errors.New("sops has not used the same recipients: check its version")
-	}
-	return data, nil
-}
-
 func (m metadata) encrypt(ctx context.Context, plain []byte) ([]byte, error) {
 	type rule struct {
-		Groups    []any     `yaml:"key_groups"`
-		Threshold int       `yaml:"shamir_threshold,omitempty"`
-		Selection selection `yaml:",inline"`
+		Groups    []ruleGroup `yaml:"key_groups"`
+		Threshold int         `yaml:"shamir_threshold,omitempty"`
+		Selection selection   `yaml:",inline"`
 	}
 	r := rule{Threshold: m.Threshold, Selection: m.Selection}
 	for _, g := range m.Groups {

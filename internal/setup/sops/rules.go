@@ -64,20 +64,21 @@ func (r Rules) Cover(file string) bool {
 
 // Encrypt returns a file in which no value can be read. The plain text only passes through a pipe.
 func (r Rules) Encrypt(ctx context.Context, file string, plain []byte) ([]byte, error) {
-	words := []string{"sops", "--config", r.File, "--encrypt", "--filename-override", file, "--input-type", "yaml", "--output-type", "yaml"}
-	run := func(more ...string) ([]byte, error) {
-		return secret.Command{Words: slices.Concat(words, more, []string{"/dev/stdin"}), Stdin: plain, Timeout: time.Minute}.Run(ctx)
-	}
-	data, err := run()
+	data, err := r.run(ctx, file, plain)
 	if err != nil {
 		return nil, fmt.Errorf("%s has a rule for %s, but it cannot be encrypted: %w", r.File, file, err)
 	}
 	if readable(data) { // rules for the Secrets of Kubernetes only encrypt data and stringData
-		if data, err = run("--encrypted-regex", ".*"); err != nil || readable(data) {
+		if data, err = r.run(ctx, file, plain, "--encrypted-regex", ".*"); err != nil || readable(data) {
 			return nil, fmt.Errorf("the rule in %s would leave values of %s unencrypted: give it a rule that encrypts all keys", r.File, file)
 		}
 	}
 	return data, nil
+}
+
+func (r Rules) run(ctx context.Context, file string, plain []byte, more ...string) ([]byte, error) {
+	words := []string{"sops", "--config", r.File, "--encrypt", "--filename-override", file, "--input-type", "yaml", "--output-type", "yaml"}
+	return secret.Command{Words: slices.Concat(words, more, []string{"/dev/stdin"}), Stdin: plain, Timeout: time.Minute}.Run(ctx)
 }
 
 // readable reports whether a file of sops has a value that is not encrypted.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -56,4 +57,34 @@ func CommitFolder(t *testing.T, dir string) string {
 func Exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
+}
+
+// RunRemedy runs the first command in backquotes that a message has with one of some beginnings.
+func RunRemedy(t *testing.T, dir, message string, beginnings ...string) {
+	t.Helper()
+	for line := range strings.SplitSeq(message, "`") {
+		if !slices.ContainsFunc(beginnings, func(b string) bool { return strings.HasPrefix(line, b) }) {
+			continue
+		}
+		command := exec.CommandContext(t.Context(), "sh", "-c", line) //nolint:gosec // the product under test has printed it
+		command.Dir = dir
+		if output, err := command.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", line, err, output)
+		}
+		return
+	}
+	t.Fatalf("no command begins with %q in:\n%s", beginnings, message)
+}
+
+// RunWithOwnStateHome runs the tests of a package so that they leave no recovery copy in the user's home directory.
+func RunWithOwnStateHome(m *testing.M) int {
+	dir, err := os.MkdirTemp("", "state-home-")
+	if err == nil {
+		err = os.Setenv("XDG_STATE_HOME", dir)
+	}
+	if err != nil {
+		panic(err)
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	return m.Run()
 }

@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/setup/bundlefile"
+	"github.com/talos-provision/provision/internal/setup/fileset"
+	"github.com/talos-provision/provision/internal/setup/gitignore"
+	"github.com/talos-provision/provision/internal/setup/protection"
+	"github.com/talos-provision/provision/inventory"
+)
+
+// finishInterruptedWrites completes the files of a killed command, before this one reads them.
+func (a *app) finishInterruptedWrites(ctx context.Context, dirs ...string) error {
+	for _, dir := range dirs {
+		written, err := fileset.Finish(ctx, dir)
+		for _, file := range written {
+			say(a.errOut, "wrote %s, which an interrupted command had left\n", rootForReports(file))
+		}
+		if err != nil {
+			return &statusError{exitRefused, err.Error()}
+		}
+	}
+	return nil
+}
+
+// warnOfWorkingTree names what would otherwise look like a fault of the nodes or of a patch.
+func (a *app) warnOfWorkingTree(ctx context.Context, dir string, nodes []inventory.Node) {
+	if _, warned := a.warned.LoadOrStore("the working tree", true); warned {
+		return
+	}
+	if fileset.IsUnfinished(dir) {
+		say(a.errOut, "warning: `cluster init`, `cluster adopt` or `config migrate` has not written all of its files: run it again before you commit\n")
+	}
+	if a.flags.noExec { // the comparison may run sops
+		return
+	}
+	for _, o := range bundlefile.FindOutdated(dir, nodes) {
+		say(a.errOut, "warning: a rotation on this host has stored newer secrets of %s than %s has. Pull them, or restore the recovery copy with `%s`. "+
+			"Delete that copy only if no node has its keys.\n", o.Cluster, rootForReports(o.Bundle), o.RestoreCommand())
+		content, _ := fileset.Read(o.Copy) // one that cannot be read counts as plain text
+		if protection.Of(ctx, o.Bundle, content).Check(ctx, o.Bundle) != nil {
+			say(a.errOut, "warning: that copy is not encrypted, and git does not ignore %s: keep it out of your next commit\n", rootForReports(o.Bundle))
+		}
+	}
+}
+
+// withWriteStatus gives the error of a write its exit status.
+func withWriteStatus(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, protection.ErrExposed):
+		return &statusError{exitRefused, err.Error()}
+	}
+	return &statusError{exitFailed, err.Error()}
+}
+
+// keepOutOfGit prepares the file of an --out flag for credentials.
+func (a *app) keepOutOfGit(ctx context.Context, file string) error {
+	if level := protection.Of(ctx, file, nil); level == protection.Tracked {
+		return withWriteStatus(level.Check(ctx, file))
+	}
+	if err := gitignore.AddInProject(file); err != nil {
+		say(a.errOut, "warning: %v\n", err)
+	}
+	return nil
+}
+
+// describeProtection returns the note that follows the name of a file.
+func describeProtection(level protection.Level, recipients []string) string {
+	switch {
+	case len(recipients) > 0:
+		return " (encrypted with sops for " + strings.Join(recipients, ", ") + ")"
+	case level == protection.Filter:
+		return " (encrypted by a git filter)"
+	case level == protection.Ignored:
+		return " (secret, ignored by git)"
+	}
+	return ""
+}
