@@ -95,7 +95,7 @@ func (j *rotationJob) plan(ctx context.Context) error {
 	j.describe(cmp.Or(j.first.Rotation, j.file.Bundle.Rotation), reasons)
 	j.findAffectedPods(ctx)
 	if j.planned.Storage, err = j.s.planStorage(ctx, j.file, j.first, j.planned.names()); err != nil {
-		j.planned.Refusals = append(j.planned.Refusals, err.Error())
+		j.planned.refuse("%v", err)
 	}
 	if j.file.Bundle.Rotation != nil && len(j.planned.Storage.Removed) > 0 {
 		j.planned.warn("the removed recipients could already read the new secrets of this rotation: finish it, and rotate again")
@@ -190,6 +190,10 @@ func (j *rotationJob) describe(state *rotation.State, reasons map[string]string)
 	p.describeLeaks()
 }
 
+func (p *rotationPlan) refuse(format string, args ...any) {
+	p.Refusals = append(p.Refusals, fmt.Sprintf(format, args...))
+}
+
 func (p *rotationPlan) warn(format string, args ...any) {
 	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
 }
@@ -210,12 +214,9 @@ func (p *rotationPlan) describeLeaks() {
 
 // checkBeginning finds what would stop the first pass, before any secret is stored (I12).
 func (j *rotationJob) checkBeginning(ctx context.Context, plan upgrade.Plan) error {
-	refuse := func(format string, args ...any) {
-		j.planned.Refusals = append(j.planned.Refusals, fmt.Sprintf(format, args...))
-	}
 	for _, f := range plan.All() {
 		if f.Blocks != upgrade.ScopeNote || f.Code == upgrade.CodeNodeForeign {
-			refuse("%s", fitHintToRotation(f))
+			j.planned.refuse("%s", fitHintToRotation(f))
 		}
 	}
 	controlPlanes := 0
@@ -224,33 +225,37 @@ func (j *rotationJob) checkBeginning(ctx context.Context, plan upgrade.Plan) err
 			controlPlanes++
 		}
 		if n.Action == upgrade.ActionExclude {
-			refuse("the inventory excludes %s from rollouts, and every member must get each pass: remove it from upgrade.exclude", n.Node)
+			j.planned.refuse("the inventory excludes %s from rollouts, and every member must get each pass: remove it from upgrade.exclude", n.Node)
 		}
 	}
 	if differing := plan.Differing(); len(differing) > 0 || plan.Continues != "" {
-		refuse("the configs of the inventory are not all applied: first run `provision config apply --cluster %s`", j.flags.Cluster)
+		j.planned.refuse("the configs of the inventory are not all applied: first run `provision config apply --cluster %s`", j.flags.Cluster)
 	}
 	if reboots := j.first.Rotation.Has(rotation.TrustdToken); reboots && controlPlanes == 1 && !j.flags.SingleNode && !j.s.tree.Policy(j.flags.Cluster).SingleNode {
-		refuse("the trustd token reboots the only control plane: accept that with --single-node, or leave the token out with --secrets")
+		j.planned.refuse("the trustd token reboots the only control plane: accept that with --single-node, or leave the token out with --secrets")
 	} else if reboots && controlPlanes == 2 {
-		refuse("the trustd token reboots each of two control planes, which loses the quorum: add a third, or leave the token out with --secrets")
+		j.planned.refuse("the trustd token reboots each of two control planes, which loses the quorum: add a third, or leave the token out with --secrets")
 	}
-	if !j.flags.dropRetiredKeys {
-		return nil
+	if j.flags.dropRetiredKeys {
+		j.checkOlderSnapshots(ctx)
 	}
+	return ctx.Err()
+}
+
+// checkOlderSnapshots counts snapshots that cannot be listed as needing a retired key (I14).
+func (j *rotationJob) checkOlderSnapshots(ctx context.Context) {
 	older, err := j.olderSnapshots(ctx)
 	switch {
 	case errors.Is(err, web.ErrInvalid) && j.flags.NoSnapshot: // no storage is configured
 	case errors.Is(err, web.ErrInvalid):
-		refuse("older etcd snapshots may need a retired key, and there is no backup storage in provision.yaml to look in: use the file that has it; or, if you need none of them, run `%s`",
+		j.planned.refuse("older etcd snapshots may need a retired key, and there is no backup storage in provision.yaml to look in: use the file that has it; or, if you need none of them, run `%s`",
 			j.s.flags.propose("cluster rotate", "--drop-retired-keys", "--no-snapshot"))
 	case err != nil:
-		refuse("older etcd snapshots may need a retired key, and they cannot be listed: %v", err)
+		j.planned.refuse("older etcd snapshots may need a retired key, and they cannot be listed: %v", err)
 	case len(older) > 0:
-		refuse("these etcd snapshots may need a retired key: %s; wait until the retention has removed them, or delete them", strings.Join(older, ", "))
+		j.planned.refuse("these etcd snapshots may need a retired key: %s; wait until the retention has removed them, or delete them", strings.Join(older, ", "))
 	}
 	j.planned.warn("Secrets in older snapshots that you keep elsewhere, and in the remains-* files of a restore, become unreadable")
-	return ctx.Err()
 }
 
 // olderSnapshots returns the stored snapshots from before the latest rotation of the encryption key ended.
