@@ -108,7 +108,7 @@ func dropRetiredKeys(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
 	keys := func() int { return bytes.Count(c.Nodes[0].Config(), []byte(" secret: ")) }
 	before := keys()
-	enter(l, "sudo "+rotateProd+" --drop-retired-keys")
+	enter(l, "sudo "+rotateProd+" --drop-retired-keys --no-snapshot")
 	if before != 2 || keys() != 1 {
 		t.Errorf("the control plane had %d encryption keys and has %d, want 2 and 1", before, keys())
 	}

@@ -97,6 +97,7 @@ var proofs = map[string][]string{
 	},
 	"Its plan":                 {"TestI9AProposalLearnsNothingAboutSecretData", "TestI9ThePlanOfACommitQuotesNoNodeAndNoCheck"},
 	"File errors":              {"TestI9NoFindingQuotesAFileThatWasNamedByMistake", "TestI9AnErrorHasNoSecretData", "TestI9AnUnknownKeyOfASecretPatchIsOnlyNamedIfTheRepositoryShowsIt"},
+	"Recovery copies":          {"TestI25EveryStageSurvivesTheLossOfTheWorkingTree"},
 	"Rejections":               {"TestI9ARejectedSecretIsInNoOutputAndNotInTheState", "TestI9ARejectionHasObjectFieldAndReasonButNoValue"},
 	"Checks":                   {"TestSecretsAreRefusedHoweverTheirVersionIsWritten"},
 	"A kubeconfig from a node": {"TestAKubeconfigFromANodeNamesNoProgramAndNoFile"},

@@ -73,7 +73,7 @@ var rules = []rule{
 	{page: "docs/howto/rotate-secrets.md", match: re(`provision cluster rotate k8s-prod`), way: executed, as: `${0} --single-node`,
 		after: `provision config diff --cluster k8s-prod && grep -q encryptionKey configs/k8s-prod/secrets.yaml && rm configs/k8s-prod/talosconfig && provision cluster init k8s-prod </dev/null &&
 n=` + firstAddress + ` && talosctl --talosconfig configs/k8s-prod/talosconfig -e $n -n $n version && ! talosctl --talosconfig old-talosconfig -e $n -n $n version`},
-	{page: "docs/howto/rotate-secrets.md", match: re(`provision cluster rotate k8s-prod --drop-retired-keys`), way: executed,
+	{page: "docs/howto/rotate-secrets.md", match: re(`provision cluster rotate k8s-prod --drop-retired-keys`), way: executed, as: `${0} --no-snapshot`,
 		after: `provision config diff --cluster k8s-prod && ! grep -q encryptionKey configs/k8s-prod/secrets.yaml`},
 	// With the old bundle, the rotation looks like one by another tool.
 	{page: "docs/howto/rotate-secrets.md", match: re(`provision cluster rotate k8s-prod --from-cluster --talosconfig talosconfig`), way: executed,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/jobs/await"
 	"github.com/talos-provision/provision/internal/jobs/reinstall"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/guard"
@@ -109,7 +110,7 @@ func (n *node) evict(ctx context.Context, object guard.Node, timeout time.Durati
 	}
 	// A budget may delay evictions for minutes, and a hold must stop them.
 	machine := n.machine
-	stopped, err := guard.AwaitUnless(ctx, evict, object.Poll, object.Poll, func(context.Context) bool {
+	stopped, err := await.Unless(ctx, evict, object.Poll, object.Poll, func(context.Context) bool {
 		hold, _ := machine.Held(n.c.opts.Store) // the next write reports an error of the state
 		return hold != nil
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/talos-provision/provision/internal/jobs/await"
 	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
@@ -50,7 +51,7 @@ func drain(ctx context.Context, n *node) (transition, error) {
 	// A budget may delay evictions for minutes, and a hold or a revert must stop them.
 	var objection error
 	cordoned := *n // the drain changes the record
-	stopped, err := guard.AwaitUnless(ctx, evict, n.r.o.Timeouts.Poll, n.r.o.Timeouts.Poll, func(ctx context.Context) bool {
+	stopped, err := await.Unless(ctx, evict, n.r.o.Timeouts.Poll, n.r.o.Timeouts.Poll, func(ctx context.Context) bool {
 		objection = cordoned.objection(ctx)
 		return errors.As(objection, new(*heldError)) || errors.As(objection, new(refusedError))
 	})

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/jobs/await"
 	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
-	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
@@ -51,7 +51,7 @@ func (r *Runner) isReverted(ctx context.Context, record Record) bool {
 func (n *node) awaitUnlessReverted(ctx context.Context, wait func(context.Context) error) error {
 	record := n.record
 	n.problem = ""
-	reverted, err := guard.AwaitUnless(ctx, wait, n.r.o.Timeouts.Verify/10, n.r.o.Timeouts.Poll, func(ctx context.Context) bool { return n.r.isReverted(ctx, record) })
+	reverted, err := await.Unless(ctx, wait, n.r.o.Timeouts.Verify/10, n.r.o.Timeouts.Poll, func(ctx context.Context) bool { return n.r.isReverted(ctx, record) })
 	if !reverted {
 		return err
 	}

@@ -1,4 +1,5 @@
-package guard
+// Package await lets a job notice a hold or a revert while one of its steps is waiting.
+package await
 
 import (
 	"context"
@@ -9,8 +10,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
-// AwaitUnless ends a wait as soon as it is pointless, which another goroutine asks at each poll after a delay.
-func AwaitUnless(ctx context.Context, wait func(context.Context) error, delay, poll time.Duration, pointless func(context.Context) bool) (ended bool, _ error) {
+// Unless ends a wait as soon as it is pointless, which another goroutine asks at each poll after a delay.
+func Unless(ctx context.Context, wait func(context.Context) error, delay, poll time.Duration, pointless func(context.Context) bool) (ended bool, _ error) {
 	waiting, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
