@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,7 +16,10 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/e2e/programs"
 	"github.com/talos-provision/provision/internal/setup/adopt"
+	"github.com/talos-provision/provision/internal/setup/fileset"
+	"github.com/talos-provision/provision/internal/testutil/clitest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -192,6 +196,28 @@ func TestAdoptionCompletesTheFilesOfItsMachinesAndReplacesNoValue(t *testing.T) 
 	if text := s.files()[own]; !strings.Contains(text, "# in the cellar") {
 		t.Errorf("the file has lost its comment:\n%s", text)
 	}
+}
+
+func TestAnAdoptionThatIsKilledBetweenItsFilesIsFinishedByTheNextRun(t *testing.T) {
+	t.Parallel()
+	s := newAdoptSite(t, fleet.Config{})
+	git, err := exec.LookPath("git")
+	if err != nil {
+		t.Fatal(err)
+	}
+	clitest.RunGit(t, s.dir, "init")
+	// The writer asks git before each secret, so this one kills it between the .gitignore and the bundle.
+	bin := t.TempDir()
+	script := fmt.Sprintf("#!/bin/sh\n[ -e %s/configs/prod/.gitignore ] && kill -9 $PPID\nexec %s \"$@\"\n", s.dir, git)
+	if err := programs.WriteScript(filepath.Join(bin, "git"), script); err != nil {
+		t.Fatal(err)
+	}
+	killed := bootedSite{t, s.dir}.apart([]string{"PATH=" + bin}, "cluster", "adopt", "--config", s.ConfigFile(), "--talosconfig", s.old+"/configs/talosconfig")
+	if !fileset.IsUnfinished(filepath.Join(s.dir, "nodes")) {
+		t.Fatalf("it was not killed while it wrote: %+v", killed)
+	}
+	s.adopt().says(t, exitDone, "provision config diff")
+	s.isAdopted()
 }
 
 func TestKubernetesNamesTheWorkersOfAClusterWithoutDiscovery(t *testing.T) {

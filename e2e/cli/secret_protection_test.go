@@ -125,7 +125,6 @@ func TestI25NoWritingCommandLetsGitCommitASecret(t *testing.T) {
 	site.put(".gitattributes", "filtered.yaml filter=crypt\n")
 	putMarkedPatches(t, site, keys)
 	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "../../p.yaml]", "../../patches/all/, '../../patches/{{ .labels.role }}/']\ndataFiles: [../../patches/data.yaml]")
-	s.provision("config", "apply", "--cluster", "prod", "--yes")
 
 	run := func(status int, line string) {
 		t.Helper()
@@ -139,7 +138,11 @@ func TestI25NoWritingCommandLetsGitCommitASecret(t *testing.T) {
 			}
 		}
 	}
-	run(exitDone, "cluster adopt prod --talosconfig generated/talosconfig --members "+s.machine("node-01").IP.String()+" --inventory adopted-nodes --out adopted --secret-key machine.nodeAnnotations --secret-key cluster.scheduler.env")
+	run(exitDone, "config apply --cluster prod --dry-run")
+	run(exitDone, "config apply --cluster prod --yes")
+	adopt := "cluster adopt prod --talosconfig generated/talosconfig --members " + s.machine("node-01").IP.String() + " --secret-key machine.nodeAnnotations --secret-key cluster.scheduler.env"
+	run(exitDone, adopt+" --inventory adopted-nodes --out adopted")
+	run(exitDone, adopt+" --inventory adopted-nodes-2 --out adopted-2 --secrets "+rotatedBundle+" --patches patches/all/sops.yaml,patches/all/ignored.yaml,patches/all/excluded.yaml,patches/all/filtered.yaml")
 
 	bundle := textOf(t, site.path(rotatedBundle))
 	site.put("patches/bundle.yaml", bundle)

@@ -25,10 +25,12 @@ type ignoreFiles []ignoreFile
 
 // ignoresOf reads the .gitignore files in and above a folder, which need not exist. It needs no repository, because a
 // daemon's checkout is none.
-func ignoresOf(folder string) ignoreFiles {
+func ignoresOf(folder string) ignoreFiles { return readPatternFiles(folder, ".gitignore") }
+
+func readPatternFiles(folder, name string) []ignoreFile {
 	var files ignoreFiles
 	for dir := absolute(folder); ; dir = filepath.Dir(dir) {
-		path := filepath.Join(dir, ".gitignore")
+		path := filepath.Join(dir, name)
 		if data, err := readFile(path); err == nil {
 			files = append(files, newIgnoreFile(path, data))
 		}

@@ -105,7 +105,9 @@ func (s Source) load(n inventory.Node, field string, l Location) (part, error) {
 	case err != nil:
 		return p, s.unreadable(n, field, l, err)
 	}
-	p.protected = p.protected || field != "talosconfig" && field != "secretsBundle" && s.isIgnored(l.Path)
+	if !p.protected && field != "talosconfig" && field != "secretsBundle" {
+		p.protected = s.isIgnored(l.Path) || hasGitFilter(l.Path)
+	}
 	p.data = text.Data
 	return p, checkText(n, field, text)
 }

@@ -38,8 +38,10 @@ func (r repository) keepsOut(file string) bool {
 	return err != nil || r.root != "" && !isBelow(r.root, target) || r.ignores(target, false) || target != absolute(file) && r.ignores(file, false)
 }
 
-// OutsideGit reports whether a file is not committed with the inventory, and so may have secrets in plaintext.
-func (s Source) OutsideGit(file string) bool { return repositoryOf(s.Inventory).keepsOut(file) }
+// OutsideGit reports whether a file is not committed with the inventory as it is, and so may have secrets in plaintext.
+func (s Source) OutsideGit(file string) bool {
+	return repositoryOf(s.Inventory).keepsOut(file) || hasGitFilter(file)
+}
 
 // excludesOf reads the patterns of the user and of the repository, in the order of their priority (gitignore(5)).
 func excludesOf(root string) (files ignoreFiles) {

@@ -184,6 +184,8 @@ func siteFrom(t *testing.T, way string, keys needs.Keys, patches map[string]stri
 			files["p/"+name], files[".gitignore"] = text, "/p/*.yaml\n!p/\n"
 		case "excluded":
 			files["p/"+name], files[".git/info/exclude"] = text, "/p/*.yaml\n"
+		case "filtered":
+			files["p/"+name], files[".gitattributes"] = text, "* text\np/** filter=git-crypt diff=git-crypt\n"
 		case "sops":
 			keys.Encrypt(t, filepath.Join(outside, name))
 			encrypted, _ := os.ReadFile(filepath.Join(outside, name))
@@ -222,7 +224,7 @@ func showsNothingFrom(t *testing.T, way string, keys needs.Keys) {
 
 func TestI9ADiffHasNothingFromASecretSource(t *testing.T) {
 	t.Parallel()
-	for _, way := range []string{"ignored", "ignored folder", "included folder", "excluded", "command", "absolute", "link"} {
+	for _, way := range []string{"ignored", "ignored folder", "included folder", "excluded", "filtered", "command", "absolute", "link"} {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()
 			showsNothingFrom(t, way, needs.Keys{})

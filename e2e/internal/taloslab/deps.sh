@@ -10,7 +10,7 @@
 #   base/        a file tree with this Debian's glibc, busybox and mount, for nodes and images
 #
 # Without an argument, it builds only the product's default version of Talos. The argument "previous" adds
-# the minor version before that. The argument "vm" adds it too, and what a virtual machine needs:
+# the minor version before that, and metrics-server. The argument "vm" adds that version, and what a virtual machine needs:
 #
 #   talos/       one more version, which is the source of the previous one under another tag
 #   debian/      a kernel, systemd-boot, and in root/ the modules and programs that Talos calls
@@ -68,6 +68,9 @@ etcd() { compile "$1" "$2" '' go.etcd.io/etcd/server/v3; }
 
 # containerd MODULE FOLDER
 containerd() { compile "$1" "$2" '' github.com/containerd/containerd/v2/cmd/{containerd,containerd-shim-runc-v2}; }
+
+# metrics MODULE FOLDER
+metrics() { compile "$1" "$2" '' sigs.k8s.io/metrics-server/cmd/metrics-server; }
 
 # ensure_built FOLDER FUNCTION MODULE [TAG]
 ensure_built() { ensure "$1" "$(cat "modules/$3/go.mod")" "${@:2}"; }
@@ -159,6 +162,9 @@ ensure_built containerd containerd talos-1.13
 if [ "${1:-}" = previous ] || [ "${1:-}" = vm ]; then
 	ensure_built etcd/3.6 etcd etcd-3.6
 	ensure_built "talos/$PREVIOUS_TALOS" talos talos-1.13 $PREVIOUS_TALOS
+fi
+if [ "${1:-}" = previous ]; then
+	ensure_built metrics metrics metrics-server
 fi
 if [ "${1:-}" = vm ]; then
 	ensure debian "$KERNEL $SUITE ${PACKAGES[*]}" debian

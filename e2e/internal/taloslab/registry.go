@@ -39,6 +39,8 @@ func (l *Lab) writeProgram(layer *layerWriter, name, tag string) error {
 	switch _, err := os.Stat(filepath.Join(l.programs, "kubernetes", tag)); {
 	case name == "etcd":
 		return layer.copyFile(file, filepath.Join(l.programs, "etcd", minorOf(strings.TrimPrefix(tag, "v")), "server"))
+	case name == "metrics-server":
+		return layer.copyFile(file, filepath.Join(l.programs, "metrics", name))
 	case name == "pause", name == "kube-proxy" && err == nil: // the lab has no Services
 		return layer.addFile(file, []byte("#!/bin/sh\n"+idle+"\n"))
 	}

@@ -1,8 +1,10 @@
 package protection_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/talos-provision/provision/internal/setup/protection"
@@ -53,5 +55,19 @@ func TestAHostWithoutGitStillKnowsACommittedFile(t *testing.T) {
 		if got := protection.Of(t.Context(), filepath.Join(dir, name), nil); got != want {
 			t.Errorf("%s is %s, want %s", name, got, want)
 		}
+	}
+}
+
+func TestALockedFilterRefusesASecretUntilItIsSetUp(t *testing.T) {
+	t.Parallel()
+	dir := newRepository(t)
+	file := filepath.Join(dir, "a.locked")
+	check := func() error { return protection.Of(t.Context(), file, nil).Check(t.Context(), file) }
+	if err := check(); !errors.Is(err, protection.ErrExposed) || strings.Contains(err.Error(), "--cached") {
+		t.Errorf("want a refusal that keeps the file in git, got %v", err)
+	}
+	clitest.RunGit(t, dir, "config", "filter.locked.clean", "tr a-z n-za-m")
+	if err := check(); err != nil {
+		t.Error(err)
 	}
 }
