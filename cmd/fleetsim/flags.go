@@ -72,13 +72,8 @@ func fleetFlags(flags *flag.FlagSet, config *fleet.Config) {
 	flags.BoolVar(&config.DeliverByURL, "deliver-by-url", false, "have provision.yaml deliver machine configs by URL")
 	flags.BoolVar(&config.Installed, "installed", false, "start with the machines of --clusters installed and powered on; needs --machine-configs")
 	flags.BoolVar(&config.Kubernetes, "kubernetes", false, "run a real Kubernetes API for each cluster, from e2e/deps.sh; needs --machine-configs")
-	flags.BoolFunc("used-disks", "give each machine three data disks with what Ceph, LVM and another system have left, for \"provision wipe\"", func(text string) error {
-		used, err := strconv.ParseBool(text)
-		if config.Adjust = nil; used {
-			config.Adjust = (*fleet.Machine).AddUsedDisks
-		}
-		return err
-	})
+	flags.BoolFunc("used-disks", "give each machine three data disks with what Ceph, LVM and another system have left, for \"provision wipe\"", adjustWith(config, (*fleet.Machine).AddUsedDisks))
+	flags.BoolFunc("used-rack", "emulate nine kinds of used servers in turn, with RAID, multipath, remote volumes, ZFS, flash and failing controllers", adjustWith(config, (*fleet.Machine).MakeUsed))
 	flags.Func("releases", "Talos versions that have an installer, as `v1.12.12,...` (default all)", func(text string) error {
 		config.Releases = strings.Split(text, ",")
 		return nil
@@ -96,6 +91,17 @@ func fleetFlags(flags *flag.FlagSet, config *fleet.Config) {
 	})
 	flags.BoolVar(&config.SharedBMCs, "shared-bmcs", false, "use one listener for the BMCs of all machines; automatic if the process cannot open one for each")
 	flags.IntVar(&config.ImageSize, "image-size", 1<<20, "size of the kernel and of the initramfs, in bytes")
+}
+
+// adjustWith returns the function of a flag that changes each machine.
+func adjustWith(config *fleet.Config, adjust func(*fleet.Machine)) func(string) error {
+	return func(text string) error {
+		wanted, err := strconv.ParseBool(text)
+		if config.Adjust = nil; wanted {
+			config.Adjust = adjust
+		}
+		return err
+	}
 }
 
 // timeFlags adds the flags for the speed of the machines, and for the timeouts of the controller.

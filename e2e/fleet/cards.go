@@ -28,6 +28,8 @@ type Card struct {
 	// LACP makes the port a member of the machine's link aggregation. It then forwards only for an
 	// 802.3ad bond, or with Fallback also as long as no member hears LACP.
 	LACP, Fallback bool
+	// DHCP means that another server leases Talos an address in the native VLAN.
+	DHCP bool
 }
 
 // SetCards gives the machine these cards in PCI order, and a MAC for each in Hardware.MACs. It is
@@ -89,6 +91,9 @@ func (m *Machine) connect(_ context.Context, version, cmdline string, cfg config
 		port := talosnet.Port{Native: card.Native, Tagged: card.Tagged, LACP: card.LACP, Fallback: card.Fallback}
 		if i == m.lease.card {
 			port.Lease = orDefault(m.lease.address, m.IP) // a machine that was installed elsewhere has a reservation
+		}
+		if card.DHCP {
+			port.Lease = f.address(int(card.Native)<<8 + 10 + m.index%240)
 		}
 		cards = append(cards, talosnet.Card{Name: card.Name, MAC: mac, Carrier: !card.NoCable})
 		site.Ports = append(site.Ports, port)

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"bytes"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -164,6 +165,9 @@ func (m *Machine) machineConfig(input *generate.Input) (string, error) {
 		return "", err
 	}
 	text, err := provider.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
+	if m.installDisk != "" {
+		text = bytes.ReplaceAll(text, []byte("/dev/vda"), []byte(m.installDisk))
+	}
 	if err != nil || m.volumes == "" {
 		return string(text), err
 	}

@@ -53,12 +53,12 @@ func (f *Fleet) startInstalled(ctx context.Context) error {
 	return nil
 }
 
-// systemDisk returns the disk that a config names if the machine has it, and otherwise /dev/vda.
+// systemDisk returns the disk that a config names if the machine has it, and otherwise its default.
 func (m *Machine) systemDisk(named string) string {
 	if slices.ContainsFunc(m.devices(), func(d talosnode.Device) bool { return d.Path == named }) {
 		return named
 	}
-	return "/dev/vda"
+	return orDefault(m.installDisk, "/dev/vda")
 }
 
 // machineConfigOf returns the config from Config.Supply, or reads a file that writeMachineConfigs

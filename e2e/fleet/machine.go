@@ -93,6 +93,8 @@ type Machine struct {
 	foreigner *talosnode.Node
 	// supplied is its machine config from Config.Supply.
 	supplied []byte
+	// installDisk replaces /dev/vda in its machine config.
+	installDisk string
 	// volumes is the patch that AddVolume has made for its machine config.
 	volumes   string
 	firewall  talosnode.Firewall

@@ -2,6 +2,7 @@ package talosnode
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 )
@@ -34,6 +35,7 @@ func (n *Node) boot() (*system, error) {
 		s.devices = DefaultDevices()
 	}
 	s.devices, s.logicalVolumes = disk.withArrays(s.devices), disk.activate()
+	s.devices = slices.DeleteFunc(s.devices, func(d Device) bool { return d.Attached && !disk.Configured() })
 	if n.bare != nil {
 		s.mode = configured
 	} else if disk.Configured() {

@@ -156,6 +156,8 @@ type Faults struct {
 	// BrokenDownloads is how many downloads of the config from the URL in the command line break
 	// off before one succeeds.
 	BrokenDownloads int
+	// Controller, if set, fails with ControllerError in every boot, and the node works all the same.
+	Controller, ControllerError string
 	// NeverReady means that the Kubernetes node never becomes ready.
 	NeverReady bool
 	// EtcdCrash and KubeletCrash, if set, are the last log line of that service, which then exits at

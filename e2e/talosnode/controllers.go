@@ -30,6 +30,9 @@ func (s *system) controllerFailures() map[string]string {
 	if failure := kubeletSpecFailure(s.config); failure != "" {
 		failures[kubeletSpecController] = failure
 	}
+	if faults := s.node.cfg.Faults; faults.Controller != "" {
+		failures[faults.Controller] = faults.ControllerError
+	}
 	if s.manifestFailure != "" {
 		failures[extraManifestController] = s.manifestFailure
 	}

@@ -2,6 +2,7 @@ package talosnode
 
 import (
 	"context"
+	"path"
 	"strings"
 
 	"github.com/cosi-project/runtime/pkg/resource"
@@ -24,6 +25,14 @@ type Device struct {
 	// Symlinks are other names, such as "/dev/disk/by-id/…".
 	Symlinks                    []string
 	Rotational, ReadOnly, CDROM bool
+	// Controller is the sysfs path, below /sys/devices, of the controller of a multipath NVMe namespace.
+	Controller string
+	// PathTo is another device that is the same drive. Only a format on the whole disk shows through both.
+	PathTo string
+	// Attached means that a pod sets the device up, so that it is missing in maintenance mode. On is the device that it then
+	// holds, as DRBD does.
+	Attached bool
+	On       string
 
 	members       []string // the names of the devices of an array or a logical volume
 	logicalVolume string   // "group/volume"
@@ -35,6 +44,32 @@ func DefaultDevices() []Device {
 }
 
 func (d Device) name() string { return strings.TrimPrefix(d.Path, "/dev/") }
+
+// busPath follows GetProperties of go-blockdevice. Linux puts a device without a parent below /sys/devices/virtual/block.
+func (d Device) busPath() string {
+	switch {
+	case d.Controller != "":
+		return "/virtual/nvme-subsystem"
+	case d.secondaries() != nil, strings.HasPrefix(d.name(), "loop"):
+		return "/virtual"
+	}
+	return d.BusPath
+}
+
+func (d Device) sysfsPath() string {
+	parent := "block"
+	if d.Controller != "" {
+		parent = "nvme-subsys" + strings.TrimPrefix(path.Base(d.Controller), "nvme")
+	}
+	return path.Join("/sys/devices", d.busPath(), parent, d.name())
+}
+
+func (d Device) secondaries() []string {
+	if d.On != "" {
+		return []string{path.Base(d.On)}
+	}
+	return d.members
+}
 
 // answersTo reports whether the path is this device or a link to it.
 func (d Device) answersTo(path string) bool {
@@ -50,9 +85,9 @@ func (d Device) resource() resource.Resource {
 	r := block.NewDisk(block.NamespaceName, d.name())
 	*r.TypedSpec() = block.DiskSpec{
 		DevPath: d.Path, IOSize: 512, SectorSize: 512, Readonly: d.ReadOnly, CDROM: d.CDROM,
-		Model: d.Model, Serial: d.Serial, WWID: d.WWID, UUID: d.UUID, Modalias: d.Modalias, BusPath: d.BusPath,
+		Model: d.Model, Serial: d.Serial, WWID: d.WWID, UUID: d.UUID, Modalias: d.Modalias, BusPath: d.busPath(),
 		SubSystem: "/sys/class/block", Transport: d.Transport, Rotational: d.Rotational, Symlinks: d.Symlinks,
-		SecondaryDisks: d.members,
+		SecondaryDisks: d.secondaries(),
 	}
 	r.TypedSpec().SetSize(d.Size)
 	return r
@@ -68,10 +103,12 @@ func (d Device) message(systemDisk string) *storage.Disk {
 		kind = storage.Disk_HDD
 	case d.Transport == "nvme":
 		kind = storage.Disk_NVME
+	case d.Transport == "mmc":
+		kind = storage.Disk_SD
 	}
 	return &storage.Disk{
 		Size: d.Size, Model: d.Model, DeviceName: d.Path, Serial: d.Serial, Modalias: d.Modalias, Uuid: d.UUID,
-		Wwid: d.WWID, Type: kind, BusPath: d.BusPath, SystemDisk: d.Path == systemDisk, Subsystem: "/sys/class/block", Readonly: d.ReadOnly,
+		Wwid: d.WWID, Type: kind, BusPath: d.busPath(), SystemDisk: d.Path == systemDisk, Subsystem: "/sys/class/block", Readonly: d.ReadOnly,
 	}
 }
 

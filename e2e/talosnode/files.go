@@ -3,6 +3,7 @@ package talosnode
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -71,7 +72,7 @@ func (s *machineService) List(req *machine.ListRequest, stream grpc.ServerStream
 	if links := s.system.procLinks(req.GetRoot()); links != nil {
 		return sendLinks(req.GetRoot(), links, stream)
 	}
-	files := s.system.hostFiles()
+	files := slices.AppendSeq(s.system.hostFiles(), maps.Keys(s.system.poolFiles()))
 	if s.system.needControlPlane("list") == nil {
 		if files = append(files, constants.EtcdDataPath); s.system.hasEtcdData() {
 			files = append(files, etcdDatabase)

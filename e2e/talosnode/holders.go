@@ -99,7 +99,7 @@ func (s *system) kernelDevices() (all []resource.Resource) {
 		all = append(all, r)
 	}
 	for _, d := range s.blockDevices() {
-		add(d.Path, block.DeviceSpec{Type: block.DeviceTypeDisk, Secondaries: d.members})
+		add(d.Path, block.DeviceSpec{Type: block.DeviceTypeDisk, DevicePath: d.sysfsPath(), Secondaries: d.secondaries()})
 		links := block.NewSymlink(block.NamespaceName, d.name())
 		links.TypedSpec().Paths = d.Symlinks
 		if name, uuid := d.mapping(); name != "" {
@@ -203,4 +203,35 @@ func (s *mdService) Destroy(_ context.Context, req *machine.MDDestroyRequest) (*
 // isOpen reports whether anything keeps a holder from being removed.
 func (s *system) isOpen(holder Device) bool {
 	return s.mayWipe(holder.name()) != nil || slices.ContainsFunc(s.users(), func(u DiskUser) bool { return u.Device == holder.Path })
+}
+
+// findHolder returns the name of a device that is built on another one or on its partitions, or "".
+func (s *system) findHolder(device string) string {
+	within := []string{path.Base(device)}
+	for _, p := range s.disk().Partitions() {
+		if p.Disk == device {
+			within = append(within, path.Base(p.Device()))
+		}
+	}
+	for _, d := range s.blockDevices() {
+		if slices.ContainsFunc(d.secondaries(), func(name string) bool { return slices.Contains(within, name) }) {
+			return d.name()
+		}
+	}
+	return ""
+}
+
+// poolMembers returns the partitions of imported pools. OpenZFS opens them exclusively, and links no holder (vdev_disk_open).
+func (s *system) poolMembers() []Partition {
+	return slices.DeleteFunc(s.disk().Others, func(p Partition) bool { return p.Pool == "" || s.mode == maintenance })
+}
+
+// poolFiles returns what the statistics of OpenZFS and the database of udev say about the imported pools.
+func (s *system) poolFiles() map[string]string {
+	files := map[string]string{}
+	for _, p := range s.poolMembers() {
+		files["/proc/spl/kstat/zfs/"+p.Pool+"/state"] = "ONLINE\n"
+		files[fmt.Sprintf("/run/udev/data/b%d:%d", major, minor(p.Device()))] = "E:ID_FS_LABEL=" + p.Pool + "\nE:ID_FS_TYPE=zfs_member\n"
+	}
+	return files
 }

@@ -1,7 +1,9 @@
 package talosnode
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -82,6 +84,12 @@ func (n *Node) installOnce(how ending) error {
 	if err != nil {
 		return err
 	}
+	if how.system.findHolder(device) != "" { // Linux 6.1 lets it write the partition table of an active mirror's member, and no more
+		err := n.destroy(WipeByInstaller, func(s *DiskState) []Partition {
+			return slices.DeleteFunc(s.Partitions(), func(p Partition) bool { return p.Disk != device })
+		})
+		return errors.Join(err, fmt.Errorf("mkfs.vfat: unable to open %s: Device or resource busy", Partition{Disk: device, Number: 1}.Device()))
+	}
 	if err := clock.Sleep(n.life, n.cfg.InstallTime); err != nil {
 		return err
 	}
@@ -112,8 +120,8 @@ func (s *system) installDevice(install instructions, devices []Device) (string, 
 		if err != nil {
 			return "", err
 		}
-		for _, d := range devices[len(s.devices):] { // arrays that were created just now
-			if d.matches(*install.match) {
+		for _, d := range devices { // an array may have been created just now
+			if d.members != nil && d.matches(*install.match) {
 				matched = append(matched, d.Path)
 			}
 		}

@@ -21,7 +21,7 @@ import (
 type ringLog []string
 
 func (l *ringLog) add(text string) {
-	const capacity = 1000
+	const capacity = 5000 // about a megabyte
 	*l = slices.AppendSeq(*l, strings.Lines(text))
 	*l = (*l)[max(len(*l)-capacity, 0):]
 }
@@ -88,6 +88,21 @@ func (s *system) restartControllers() {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.logAttempts(failures)
+}
+
+// logReady follows controllers/runtime/machine_status.go. The caller holds the lock.
+func (s *system) logReady() {
+	if !s.wasReady {
+		s.wasReady = true
+		s.logAttempts(s.controllerFailures())
+		s.logController(levelInfo, "runtime.MachineStatusController", "machine is running and ready", "")
+	}
+}
+
+// logAttempts logs the next attempt of each controller that fails, or has failed. The caller holds the lock.
+func (s *system) logAttempts(failures map[string]string) {
+	before := s.loggedFailures
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		if failures[name] == "" {
 			s.logController(levelDebug, name, "controller starting", "")

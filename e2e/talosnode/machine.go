@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
@@ -88,6 +89,9 @@ func (s *machineService) Read(req *machine.ReadRequest, stream grpc.ServerStream
 	}
 	if path.Base(req.GetPath()) == "mountinfo" {
 		s.system.addMountinfo(files)
+	}
+	if strings.HasPrefix(req.GetPath(), "/run/udev/") {
+		files = s.system.poolFiles()
 	}
 	content, found := files[req.GetPath()]
 	if !found {

@@ -27,6 +27,8 @@ type Partition struct {
 	// LogicalVolume is "group/volume" for a PhysicalVolume. The volume spans all partitions that name it, and
 	// VolumeFormat is what is in it.
 	LogicalVolume, VolumeFormat string
+	// Pool is the ZFS pool that it is a member of. A configured node has imported it.
+	Pool string
 }
 
 // Values of Filesystem, with the names of go-blockdevice's blkid.

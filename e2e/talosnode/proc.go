@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"path/filepath"
 	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
@@ -70,8 +71,14 @@ func (s *machineService) Processes(context.Context, *emptypb.Empty) (*machine.Pr
 	return &machine.ProcessesResponse{Messages: []*machine.Process{list}}, nil
 }
 
-// procLinks returns the targets of the links in a folder of /proc by their names, or nil for any other folder.
+// procLinks returns the targets of the links in a folder of /proc or of an NVMe subsystem by their names, or nil for any other folder.
 func (s *system) procLinks(folder string) map[string]string {
+	for _, d := range s.devices {
+		if d.Controller != "" && folder == path.Dir(d.sysfsPath()) {
+			target, _ := filepath.Rel(folder, "/sys/devices"+d.Controller) // both are absolute
+			return map[string]string{path.Base(d.Controller): target}
+		}
+	}
 	for _, p := range s.processes() {
 		switch folder {
 		case fmt.Sprintf("/proc/%d/ns", p.pid):

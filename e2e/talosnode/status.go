@@ -82,6 +82,9 @@ func (s *system) refreshService(one service) {
 // refreshStatus sets the machine's stage and readiness, and publishes each change as an event.
 func (s *system) refreshStatus(services []service) {
 	stage, unmet := s.stage(services)
+	if stage == runtime.MachineStageRunning && len(unmet) == 0 {
+		s.logReady()
+	}
 	changed := false
 	modify(s, runtime.NewMachineStatus(), func(r *runtime.MachineStatus) {
 		next := runtime.MachineStatusSpec{Stage: stage, Status: runtime.MachineStatusStatus{Ready: len(unmet) == 0, UnmetConditions: unmet}}

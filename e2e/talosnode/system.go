@@ -79,6 +79,7 @@ type system struct {
 	controllerLog, machinedLog ringLog
 	// loggedFailures are the errors of the controllers that had failed at the last read of their log, by name.
 	loggedFailures map[string]string
+	wasReady       bool
 	// manifestFailure is why some extra manifests of the active config are missing.
 	manifestFailure string
 	// membersIndex is the change of the cluster that the resources Member show.

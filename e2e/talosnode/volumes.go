@@ -92,14 +92,18 @@ func (s *system) mountVolumes(cfg config.Config) {
 	if cfg != nil && s.disk().Installed() && len(userVolumes(cfg)) > 0 {
 		s.note(s.node.cfg.Disk.Update(func(d *DiskState) { d.provide(s.devices, userVolumes(cfg)) }))
 	}
-	all := s.disk().Partitions()
+	all := slices.DeleteFunc(s.disk().Partitions(), func(p Partition) bool {
+		return s.mode == maintenance && slices.ContainsFunc(s.node.cfg.Devices, func(d Device) bool { return d.Attached && d.Path == p.Disk })
+	})
 	for _, d := range s.blockDevices() {
 		modify(s, block.NewDiscoveredVolume(block.NamespaceName, d.name()), func(r *block.DiscoveredVolume) {
-			*r.TypedSpec() = block.DiscoveredVolumeSpec{DevPath: d.Path, Type: block.DeviceTypeDisk, Size: d.Size}
+			*r.TypedSpec() = block.DiscoveredVolumeSpec{DevPath: d.Path, DevicePath: d.sysfsPath(), Type: block.DeviceTypeDisk, Size: d.Size}
 			if d.CDROM {
 				r.TypedSpec().Name = "iso9660"
 			} else if member := s.disk().memberOf(d); member != nil && d.logicalVolume != "" {
 				r.TypedSpec().Name = member.VolumeFormat
+			} else if i := slices.IndexFunc(all, func(p Partition) bool { return p.Device() == d.PathTo }); i >= 0 {
+				r.TypedSpec().Name = all[i].Filesystem
 			} else if slices.ContainsFunc(all, func(p Partition) bool { return p.Disk == d.Path }) {
 				r.TypedSpec().Name = "gpt"
 			}
@@ -109,7 +113,11 @@ func (s *system) mountVolumes(cfg config.Config) {
 		if p.Filesystem == RAIDMember && !s.act.removesHolders { // go-blockdevice knows it since v2.0.32
 			p.Filesystem = ""
 		}
-		modify(s, p.discovered(), func(r *block.DiscoveredVolume) { *r.TypedSpec() = *p.discovered().TypedSpec() })
+		modify(s, p.discovered(), func(r *block.DiscoveredVolume) {
+			spec := *p.discovered().TypedSpec()
+			spec.DevicePath = r.TypedSpec().DevicePath
+			*r.TypedSpec() = spec
+		})
 	}
 	for _, label := range claimed(cfg) {
 		if p := labelled(all, label); p != nil {

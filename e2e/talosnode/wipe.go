@@ -39,6 +39,11 @@ func (s *storageService) BlockDeviceWipe(_ context.Context, req *storage.BlockDe
 	}
 	err := sys.changeDisks(how, func(d *DiskState) (lost []Partition) {
 		for _, wanted := range req.GetDevices() {
+			for _, other := range sys.devices {
+				if other.name() == wanted.GetDevice() && other.PathTo != "" {
+					wanted.Device = path.Base(other.PathTo)
+				}
+			}
 			lost = append(lost, d.wipeDevice(wanted)...)
 			d.wipeLogicalVolume(sys.logicalVolumes, "/dev/"+wanted.GetDevice())
 		}
@@ -85,9 +90,9 @@ func (s *system) mayWipe(name string) error {
 		if d.Path == device && (d.ReadOnly || d.CDROM) {
 			return status.Errorf(codes.FailedPrecondition, "blockdevice %q is read-only", name)
 		}
-		if slices.ContainsFunc(d.members, func(member string) bool { return slices.Contains(within, "/dev/"+member) }) {
-			return status.Errorf(codes.FailedPrecondition, "blockdevice %q is in use by disk %q", name, d.name())
-		}
+	}
+	if holder := s.findHolder(device); holder != "" {
+		return status.Errorf(codes.FailedPrecondition, "blockdevice %q is in use by disk %q", name, holder)
 	}
 	for _, label := range claimed(s.active()) {
 		if p := labelled(all, label); p != nil && slices.Contains(within, p.Device()) {
@@ -95,7 +100,8 @@ func (s *system) mayWipe(name string) error {
 		}
 	}
 	mounted := slices.ContainsFunc(s.users(), func(u DiskUser) bool { return u.MountPoint != "" && slices.Contains(within, u.Device) })
-	if _, zeroing := s.zeroing.Load(device); zeroing || mounted {
+	imported := slices.ContainsFunc(s.poolMembers(), func(p Partition) bool { return slices.Contains(within, p.Device()) })
+	if _, zeroing := s.zeroing.Load(device); zeroing || mounted || imported {
 		return status.Errorf(codes.FailedPrecondition, "block device %q is mounted or in use", name)
 	}
 	return nil
