@@ -10,7 +10,6 @@ import (
 
 // ObserveLease notes that DHCP gave an address to a machine.
 func (c *Controller) ObserveLease(l dhcp.Lease) {
-	c.dhcp.noteLease()
 	stage := stageDHCP
 	switch l.Class {
 	case dhcp.ClassIPXE:
@@ -22,7 +21,9 @@ func (c *Controller) ObserveLease(l dhcp.Lease) {
 	}
 	if n := c.byMAC(l.MAC); n != nil && n.armed() {
 		c.noteAddress(l.IP, n)
-		n.noteStage(stage, l.IP)
+		if stage != stageDHCP || l.Type != dhcp.TypeOffer { // the firmware may not take it
+			n.noteStage(stage, l.IP)
+		}
 	}
 }
 

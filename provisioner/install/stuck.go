@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-	"time"
+
+	"cmp"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
@@ -33,6 +34,7 @@ func (n *node) lastSeen() (Cause, string) {
 	}
 	seen := n.observed()
 	stage := seen.stage
+	last, heard := n.findLastPacket()
 	switch {
 	case seen.refused != "" && stages[stage].rank < stages[stageScript].rank:
 		return CauseIdentity, "a machine that requested its install script was sent to its own disk: " + seen.refused
@@ -42,8 +44,12 @@ func (n *node) lastSeen() (Cause, string) {
 		return signedStuck[stage], "last progress: " + stages[stage].message
 	case stage == stageNone && seen.noAddress != "":
 		return CauseNoAddress, seen.noAddress
+	case stage == stageNone && heard:
+		return CauseNoScript, last.String()
 	case stage == stageNone:
 		return stages[stage].stuck, n.notHeard()
+	case heard && (stages[stage].stuck == CauseNoScript || last.Class == dhcp.ClassPlain):
+		return stages[stage].stuck, "last progress: " + stages[stage].message + "; " + last.String()
 	}
 	return stages[stage].stuck, "last progress: " + stages[stage].message
 }
@@ -51,77 +57,60 @@ func (n *node) lastSeen() (Cause, string) {
 // notHeard describes a node that has sent no request. What came from other machines shows whether to
 // look at this host or at the node.
 func (n *node) notHeard() string {
-	d := &n.c.dhcp
-	text := "no request was received from " + n.knownMACs()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !d.served {
+	text := "no request was received from " + cmp.Or(strings.Join(n.knownMACs(), " or "), "it (its MAC is unknown)")
+	interfaces := n.c.dhcp.listensOn()
+	if interfaces == "" {
 		return text + " by TFTP or HTTP, and DHCP is left to another server"
 	}
-	text += " on " + d.interfaces
-	switch {
-	case n.silence.progress.SelfTest():
+	text += " on " + interfaces
+	if n.silence.progress.SelfTest() {
 		return text
-	case d.lease.After(n.silence.since):
-		return text + "; requests from other MACs were received and answered"
-	case d.packet.After(n.silence.since):
-		return text + "; DHCP requests arrived, but no machine accepted an offer"
+	}
+	if other, heard := n.c.dhcp.findLatest(n.snapshot().LastPowerOn); heard {
+		return text + "; requests from other MACs arrived, and " + other.String()
 	}
 	return text + "; no other machine sent a request either"
 }
 
+// findLastPacket returns the node's latest DHCP packet since it was powered on.
+func (n *node) findLastPacket() (dhcpPacket, bool) {
+	return n.c.dhcp.findLatestOf(n.knownMACs(), n.snapshot().LastPowerOn)
+}
+
 // knownMACs lists the MACs from the inventory and from the BMC.
-func (n *node) knownMACs() string {
+func (n *node) knownMACs() []string {
 	macs := slices.Concat(n.MACs, n.snapshot().Facts.MACs)
-	if len(macs) == 0 {
-		return "it (its MAC is unknown)"
-	}
 	for i, mac := range macs {
 		macs[i] = identity.NormalizeMAC(mac)
 	}
 	slices.Sort(macs)
-	return strings.Join(slices.Compact(macs), " or ")
+	return slices.Compact(macs)
 }
+
+const (
+	otherServerHint = "look for its MAC in the log of your DHCP server, which must name this host and the boot file; check that its port is in that network, " +
+		"that its BIOS has network boot enabled, and that this host's firewall allows TFTP (UDP port 69) and HTTP"
+	firmwareHint = `if the console shows "Direct firmware load" or no link, the image lacks the driver or firmware of its NIC: ` +
+		"add that extension, such as siderolabs/bnx2-bnx2x, to its schematic"
+)
 
 // bootHint says what to check for a node that is stuck.
 func (n *node) bootHint(cause Cause) string {
 	hint := hints[cause]
+	last, heard := n.findLastPacket()
+	switch {
+	case cause == CauseNoDHCP && n.c.dhcp.listensOn() == "":
+		hint = otherServerHint
+	case cause == CauseNoScript && heard:
+		hint = cmp.Or(last.advise(n.observed().stage), hint)
+	case cause == CauseKernelNeverCameUp && (!heard || last.Class != dhcp.ClassPlain):
+		hint += "; " + firmwareHint + " (" + wording.ManualURL("howto/add-a-system-extension.md") + ")"
+	}
 	if n.manual {
 		return hint
 	}
-	if n.silence.progress.SelfTest() {
+	if n.silence.progress.SelfTest() && !heard {
 		hint = fmt.Sprintf("POST may take up to %s, which is %d times its bootTimeout", selfTestTimeouts*n.silence.timeout, selfTestTimeouts)
 	}
 	return fmt.Sprintf("%s; to see its screen, run `provision console %s --cluster %s`", hint, n.Name, n.Cluster)
-}
-
-// dhcpActivity is what the DHCP of this host has heard from all machines.
-type dhcpActivity struct {
-	mu            sync.Mutex
-	served        bool
-	interfaces    string
-	packet, lease time.Time // the latest ones
-}
-
-// ObserveDHCP notes that this host serves DHCP on these interfaces, or on all if none is named. It
-// returns the function for dhcp.Options.OnPacket.
-func (c *Controller) ObserveDHCP(interfaces ...string) func(dhcp.Packet) {
-	d := &c.dhcp
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.served, d.interfaces = true, strings.Join(interfaces, " or ")
-	if d.interfaces == "" {
-		d.interfaces = "any interface of this host"
-	}
-	return func(dhcp.Packet) {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.packet = time.Now()
-	}
-}
-
-func (d *dhcpActivity) noteLease() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.lease = time.Now()
 }

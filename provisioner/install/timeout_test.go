@@ -2,10 +2,13 @@ package install
 
 import (
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -95,9 +98,10 @@ func TestI7ABootEndsAtTheSameTimeWithAndWithoutRestarts(t *testing.T) {
 func TestSilenceIsExplainedOnceAfterThreeMinutes(t *testing.T) {
 	t.Parallel()
 	for want, others := range map[string]func(*Controller, func(dhcp.Packet)){
-		"no other machine":  func(*Controller, func(dhcp.Packet)) {},
-		"accepted an offer": func(_ *Controller, packet func(dhcp.Packet)) { packet(dhcp.Packet{}) },
-		"other MACs":        func(c *Controller, _ func(dhcp.Packet)) { c.ObserveLease(dhcp.Lease{MAC: macOf(99)}) },
+		"no other machine": func(*Controller, func(dhcp.Packet)) {},
+		"02:00:00:00:00:09": func(_ *Controller, packet func(dhcp.Packet)) {
+			packet(dhcp.Packet{Message: dhcpv4.MessageTypeDiscover, MAC: [6]byte{2, 5: 9}})
+		},
 	} {
 		withServer(t, want, redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
 			m.noCable = true
@@ -113,8 +117,37 @@ func TestSilenceIsExplainedOnceAfterThreeMinutes(t *testing.T) {
 	withServer(t, "a later stage", redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
 		m.kernel = time.Hour
 		e := s.run(Request{Until: UntilMaintenance}, 6*time.Minute)
-		wantAllIn(t, e.Message, stages[stageInitramfs].message, hints[CauseKernelNeverCameUp])
+		wantAllIn(t, e.Message, stages[stageInitramfs].message, hints[CauseKernelNeverCameUp], "add-a-system-extension.md")
 	})
+}
+
+func TestAFailedBootNamesTheLastDHCPPacketAndItsRemedy(t *testing.T) {
+	t.Parallel()
+	const discover, offer = dhcpv4.MessageTypeDiscover, dhcpv4.MessageTypeOffer
+	for remedy, p := range map[string]dhcp.Packet{
+		"4011":             {Class: dhcp.ClassPXE, Message: discover, Reply: offer, Proxy: true},
+		"snooping":         {Class: dhcp.ClassPXE, Message: discover, Reply: offer},
+		"dhcp.mode: proxy": {Class: dhcp.ClassPXE, Message: dhcpv4.MessageTypeRequest, Ignored: dhcp.OtherServer},
+		"provision.yaml":   {Class: dhcp.ClassPXE, Message: discover, Ignored: dhcp.UnknownNetwork},
+		"its disk":         {Class: dhcp.ClassPlain, Message: discover, Reply: offer},
+	} {
+		withServer(t, remedy, redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
+			m.noCable, s.options.Budgets.Attempts = true, 1
+			s.restart()
+			mac, _ := net.ParseMAC(m.facts.MACs[1])
+			p.MAC = [6]byte(mac)
+			packet := s.c.ObserveDHCP("eno2")
+			time.AfterFunc(2*time.Minute, func() {
+				s.c.ObserveLease(dhcp.Lease{MAC: mac.String(), Class: dhcp.ClassPXE, Type: dhcp.TypeOffer})
+				packet(p)
+			})
+			e := s.run(Request{Until: UntilMaintenance}, longest)
+			if Cause(e.Cause) != CauseNoScript || len(s.told(stages[stageDHCP].message)) > 0 {
+				t.Errorf("%+v", s.events)
+			}
+			wantAllIn(t, fmt.Sprint(e), mac.String(), p.Message.String(), string(p.Ignored), remedy)
+		})
+	}
 }
 
 func TestWhatAnInstalledNodeWaitsForIsToldOnce(t *testing.T) {

@@ -54,7 +54,7 @@ func (s *Server) decideBatch(p *port, messages []ipv4.Message, now time.Time) ([
 func withoutLeases(decisions []Decision) []Decision {
 	for i, d := range decisions {
 		if d.Lease != nil && d.Lease.Type == TypeACK {
-			decisions[i] = Decision{Ignored: NotDurable, asked: d.asked}
+			decisions[i] = Decision{Ignored: NotDurable, asked: d.asked, request: d.request}
 		}
 	}
 	return decisions

@@ -35,7 +35,7 @@ func IgnoredReasons() []Ignored {
 	}
 }
 
-// Packet is the result of one packet. It does not identify the machine.
+// Packet is the result of one packet.
 type Packet struct {
 	// Message is the packet's type, or 0 if no client sends it.
 	Message dhcpv4.MessageType
@@ -43,6 +43,11 @@ type Packet struct {
 	Reply dhcpv4.MessageType
 	// Ignored says why there is no reply.
 	Ignored Ignored
+	// MAC and Class are those of the client. They are zero for a packet that cannot be read.
+	MAC   [6]byte
+	Class Class
+	// Proxy means that another server gives the addresses.
+	Proxy bool
 }
 
 // typeOf is the packet's MessageType without its allocations.
@@ -57,7 +62,11 @@ func (s *Server) tell(d Decision) {
 	if s.engine.options.OnPacket == nil {
 		return
 	}
-	p := Packet{Message: d.asked, Ignored: d.Ignored}
+	p := Packet{Message: d.asked, Ignored: d.Ignored, Proxy: s.engine.options.Mode == ModeProxy}
+	if d.request.Packet != nil {
+		copy(p.MAC[:], d.request.MAC())
+		p.Class = d.request.ClientClass()
+	}
 	if d.Reply != nil {
 		p.Reply, p.Ignored = typeOf(d.Reply.Packet), ""
 	}
