@@ -295,7 +295,7 @@ var fields = []field{
 	},
 	{
 		path: policyPath, kind: policy, example: `{windows: [{cron: "0 22 * * 1-5", duration: 6h, timeZone: Europe/Berlin}]}`, set: func(n *Node, v value) { n.Upgrade = v.policy },
-		doc: "When and how the cluster may be upgraded. Set it in the cluster's _defaults.yaml. Without windows, those in provision.yaml apply. Its checks and hooks are added to those in provision.yaml. The keys singleNode, bmcRescue, powercycle, evictBarePods, canary, exclude, maxUnavailable and manifests correspond to the flags of `provision upgrade` and `provision config apply`. It replaces an inherited value and is never merged.",
+		doc: "When and how the cluster may be upgraded. Set it in the cluster's _defaults.yaml. Without windows, those in provision.yaml apply. Its checks and hooks are added to those in provision.yaml. The keys singleNode, bmcRescue, powercycle, evictBarePods, canary, exclude, maxUnavailable and manifests correspond to the flags of `provision upgrade` and `provision config apply`. acceptFailingControllers lists the Talos controllers whose failures are only warnings. It replaces an inherited value and is never merged.",
 	},
 	{
 		path: "uuid", format: uuidFormat, example: "4c4c4544-0042-4310-8031-b2c04f333334", set: func(n *Node, v value) { n.UUID = v.text },

@@ -16,6 +16,8 @@ type Policy struct {
 	// Checks must pass before and after each node. Hooks are run around nodes, or around the whole upgrade.
 	Checks Checks `yaml:"checks" json:"checks,omitempty"`
 	Hooks  Hooks  `yaml:"hooks" json:"hooks,omitempty"`
+	// AcceptFailingControllers names the controllers of Talos whose failures are only warnings.
+	AcceptFailingControllers []string `yaml:"acceptFailingControllers" json:"acceptFailingControllers,omitempty"`
 
 	// The following keys say what the flags of `provision upgrade` with the same names say. An upgrade
 	// by commit has no flags.

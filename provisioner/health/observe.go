@@ -76,7 +76,7 @@ func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 	o := verdict.Observation{Cluster: r.Name, Time: time.Now(), Listed: objects != nil, RotationPass: r.rotationPass}
 	var planes []verdict.EtcdNode
 	for _, n := range r.nodes {
-		seen := verdict.Node{Name: n.Name, ControlPlane: n.runsAs() == roleControlPlane, Talos: n.running(), Installed: n.installed()}
+		seen := verdict.Node{Name: n.Name, ControlPlane: n.runsAs() == roleControlPlane, Talos: verdict.AcceptFailures(n.Node, n.running()), Installed: n.installed()}
 		if n.machine != nil && n.machine.Stale() != nil { // its Talos knows another etcd
 			seen.Talos = talos.Running{Host: n.address()}
 		}

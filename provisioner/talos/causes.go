@@ -25,7 +25,7 @@ func (a Admin) FailureCauses(ctx context.Context, host string) (causes []string,
 			return err
 		}
 		pods, err := listStaticPods(ctx, c)
-		configured := readConfigTime(ctx, c)
+		configured := readConfigHistory(ctx, c).applied
 		for _, pod := range pods {
 			exit := pod.readRecentExit(ctx, c, containers)
 			if exit.at.Before(configured) {

@@ -24,6 +24,8 @@ type controllerRun struct {
 	failures      int
 	// began and failed frame the last failed attempt. restarted is the start of the next one, or zero.
 	began, failed, restarted time.Time
+	// first is the first failure of the series.
+	first time.Time
 }
 
 // failing reports whether the controller is in its backoff, or in an attempt that has not outlasted the failed one.
@@ -58,6 +60,9 @@ func parseControllerLog(log string) []controllerRun {
 		if at.Sub(r.began) > recoveredAfter {
 			r.failures, r.began = 0, at
 		}
+		if r.failures == 0 {
+			r.first = at
+		}
 		r.failures, r.failed, r.restarted, r.message = r.failures+1, at, time.Time{}, fields.Error
 		runs[r.name] = r
 	}
@@ -82,9 +87,13 @@ func parseAttempt(line string) (at time.Time, fields logFields, failed, ok bool)
 	if failed = strings.HasSuffix(head, controllerFailed); !failed && !strings.HasSuffix(head, controllerStarting) {
 		return at, fields, false, false
 	}
-	stamp, _, _ := strings.Cut(head, " ")
-	at, err := time.Parse("2006-01-02T15:04:05.000Z0700", stamp)
+	at, err := parseLogTime(head)
 	return at, fields, failed, err == nil && json.Unmarshal([]byte(line[brace:]), &fields) == nil && controllerName.MatchString(fields.Controller)
+}
+
+func parseLogTime(line string) (time.Time, error) {
+	stamp, _, _ := strings.Cut(line, " ")
+	return time.Parse("2006-01-02T15:04:05.000Z0700", stamp)
 }
 
 // bootTaskFailure matches what Talos logs before it waits for its reboot (pauseOnFailure in v1alpha1_sequencer_tasks.go).

@@ -9,13 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/safe"
-	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
-	"github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 )
 
@@ -34,6 +31,10 @@ type Failure struct {
 	Transient bool
 	// Outdated means that the controller has not retried since the config changed. Its backoff is up to 90 seconds.
 	Outdated bool
+	// SinceBoot means that the controller failed like this when the node booted, and that the node became ready all the same.
+	SinceBoot bool
+	// Accepted means that the operator tolerates failures of this controller. This package does not set it.
+	Accepted bool
 }
 
 // persistentAttempts is more than the failures of a controller that only waits for another one.
@@ -88,12 +89,13 @@ func (r *Running) readControllers(ctx context.Context, c *session) error {
 	}
 	// The time is read last. So a message is only shown if the redactor has the config that it may quote (I9).
 	redact := redactorFor(ctx, c, "")
-	configured := readConfigTime(ctx, c)
+	history := readConfigHistory(ctx, c)
 	for _, run := range runs {
 		f := Failure{
-			Source: run.name, Attempts: run.failures, Last: run.failed, Outdated: run.began.Before(configured.Truncate(time.Millisecond)),
-			Transient: r.Ready && run.failed.Before(r.StatusChanged.Truncate(time.Millisecond)) || run.name != ManifestController && apiOutage.MatchString(run.message),
+			Source: run.name, Attempts: run.failures, Last: run.failed, Outdated: run.began.Before(history.applied.Truncate(time.Millisecond)),
+			Transient: r.Ready && run.failed.Before(r.StatusChanged.Truncate(time.Millisecond)) || run.isAPIOutage(),
 		}
+		f.SinceBoot = r.hasSurvivedBoot(ctx, c, run, history)
 		if !f.Outdated {
 			f.Message = describeFailure(ctx, c, r.Host, run, redact)
 		}
@@ -106,10 +108,15 @@ func (r *Running) readControllers(ctx context.Context, c *session) error {
 // registered yet. The kubelet cannot authorize a request without that API either. Other checks report those causes.
 var apiOutage = regexp.MustCompile(`(Get|Post|Put|Patch) "https://|nodes "[^"]+" not found|(?m:^\s*timeout$)|the server is currently unable|apiserver not ready|Authorization error \(user=`)
 
+func (r controllerRun) isAPIOutage() bool {
+	return r.name != ManifestController && apiOutage.MatchString(r.message)
+}
+
 // describeFailure leaves out what Kubernetes or a parser has said about a manifest, because it may repeat the object (I9).
 func describeFailure(ctx context.Context, c *session, host string, run controllerRun, redact *redactor) string {
 	message := errorList.ReplaceAllString(run.message, "")
 	message = routeDump.ReplaceAllString(message, " (to $1 via $2)")
+	message = strings.ReplaceAll(message, "(to <nil> via", "(default route via")
 	if run.name == ManifestController {
 		if _, err := readManifests(ctx, c, host); errors.As(err, new(*MissingManifestsError)) {
 			return strings.TrimPrefix(err.Error(), host+" ")
@@ -125,7 +132,7 @@ func describeFailure(ctx context.Context, c *session, host string, run controlle
 var errorList = regexp.MustCompile(`\d+ errors?(\(s\))? occurred:\s*(\* )?`)
 
 // routeDump matches the netlink message that Talos appends to the error of a route with a gateway.
-var routeDump = regexp.MustCompile(`, message \{Family:.* Dst:(\S+) .*Gateway:([0-9a-f]\S+) .*`)
+var routeDump = regexp.MustCompile(`, message \{Family:.*\bDst:(\S+) .*Gateway:([0-9a-f]\S+) .*`)
 
 // condense returns one short line.
 func condense(text string) string {
@@ -133,16 +140,6 @@ func condense(text string) string {
 		return strings.ToValidUTF8(text[:longestFailure], "") + "…"
 	}
 	return text
-}
-
-// readConfigTime returns when the active config was applied, or the zero time for a role that may not read it.
-func readConfigTime(ctx context.Context, c *session) time.Time {
-	pointer := resource.NewMetadata(config.NamespaceName, config.MachineConfigType, config.ActiveID, resource.VersionUndefined)
-	r, err := c.COSI.Get(ctx, pointer, state.WithGetUnmarshalOptions(state.WithSkipProtobufUnmarshal()))
-	if err != nil {
-		return time.Time{}
-	}
-	return r.Metadata().Updated()
 }
 
 // readBootTasks reads up to a megabyte, and a control plane is booting for as long as it waits for the others. So it leaves

@@ -34,7 +34,7 @@ func listServices(ctx context.Context, c *session) (services []Service, crashes 
 		return nil, nil, err
 	}
 	// The time is read last. So a message is only shown if the redactor has the config that it may quote (I9).
-	active := sync.OnceValues(func() (*redactor, time.Time) { return redactorFor(ctx, c, ""), readConfigTime(ctx, c) })
+	active := sync.OnceValues(func() (*redactor, time.Time) { return redactorFor(ctx, c, ""), readConfigHistory(ctx, c).applied })
 	for _, s := range answer.GetMessages()[0].GetServices() { // there is one message for each node that was asked
 		message, crashed := lastEvent(s)
 		if crashed {

@@ -283,6 +283,30 @@ func TestANodeWithAFailingControllerIsNeitherRebootedNorUpgraded(t *testing.T) {
 	}
 }
 
+func TestAFailureSinceTheBootOnlyStopsTheUpgradeThatHasBroughtIt(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		old, accepted, passes bool
+	}{
+		"old": {old: true, passes: true}, "new": {}, "new and accepted": {accepted: true, passes: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 2, "v1.13.4")
+			o := w.options("v1.13.9")
+			observe(w, &o).reports = func(_ moment, r *talos.Running) {
+				if tc.old || r.Version == "v1.13.9" {
+					r.Failures = failsAlways()
+					r.Failures[0].SinceBoot, r.Failures[0].Accepted = true, tc.accepted
+				}
+			}
+			_, err := w.carryOut(func() (*upgrade.Runner, error) { return upgrade.New(o) })
+			if (err == nil) != tc.passes || (w.boxes["w-1"].installs > 0) != tc.passes {
+				t.Errorf("%s: the upgrade ended with %v", name, err)
+			}
+		})
+	}
+}
+
 func TestWhatANodeReportsDoesNotBlockItsCure(t *testing.T) {
 	t.Parallel()
 	failing := func(r *talos.Running) { r.Failures = failsAlways() }

@@ -63,15 +63,14 @@ func (p planner) healthFindings() (found []Finding) {
 func checkConvergence(p planner, m Machine, n *PlanNode) []Finding {
 	kind := p.Software.kind()
 	disrupts := len(n.Stops) > 0 && !m.Drift.Live
-	found := verdict.Convergence(m.Name, m.Running)
+	found := verdict.Convergence(m.Name, m.blameRollout())
 	all := fromVerdict(found...)
 	for i, f := range found {
 		all[i].Hint = verdict.FillHint(all[i].Hint, p.Cluster, m.Host)
-		isNew := m.Last.Node != "" && m.Last.State != Held && m.Last.State != Pending && !slices.Contains(m.Last.Inherited, f.Subject)
 		switch {
-		case p.NoHealth, m.repair, p.NoDrain && f.Code == verdict.Diagnostic:
+		case f.Status == verdict.Healthy, p.NoHealth, m.repair, p.NoDrain && f.Code == verdict.Diagnostic:
 			all[i].Blocks = ScopeNote
-		case isNew, f.Code == verdict.Diagnostic && !kind.Configures: // the next node would get the same
+		case m.isNewAilment(f.Subject), f.Code == verdict.Diagnostic && !kind.Configures: // the next node would get the same
 			all[i].Blocks = ScopeRun
 		case !disrupts:
 			all[i].Blocks = ScopeNote
@@ -87,10 +86,25 @@ func checkConvergence(p planner, m Machine, n *PlanNode) []Finding {
 	return all
 }
 
+// isNewAilment reports whether a node has had its turn in this rollout, and lacked an ailment before.
+func (m Machine) isNewAilment(name string) bool {
+	return m.Last.Node != "" && m.Last.State != Held && m.Last.State != Pending && !slices.Contains(m.Last.Inherited, name)
+}
+
+// blameRollout returns the node without the excuse of a survived boot for the failures that this rollout has brought.
+func (m Machine) blameRollout() talos.Running {
+	seen := m.Running
+	seen.Failures = slices.Clone(seen.Failures)
+	for i, f := range seen.Failures {
+		seen.Failures[i].SinceBoot = f.SinceBoot && !m.isNewAilment(f.Source)
+	}
+	return seen
+}
+
 // ailments names the diagnostics of a node, and the controllers that have failed more than once for a reason of their own.
 func ailments(seen talos.Running) (names []string) {
 	for _, f := range seen.Failures {
-		if f.BootTask || f.Attempts > 1 && !f.Transient {
+		if f.BootTask || f.SinceBoot || f.Attempts > 1 && !f.Transient {
 			names = append(names, f.Source)
 		}
 	}

@@ -158,7 +158,7 @@ func (t *trial) countFailures(d diagnosis, settled bool) {
 func (t *trial) failingController(d diagnosis) (problem string, final bool) {
 	for _, f := range d.failures {
 		switch inherited := t.inherits(f); {
-		case inherited && !f.Outdated:
+		case f.Accepted, inherited && !f.Outdated:
 		case f.Outdated:
 			problem = cmp.Or(problem, "its controller "+f.Source+" has not retried with the new config")
 		case t.failures[f.Source].provesFailing(f):
@@ -173,7 +173,7 @@ func (t *trial) failingController(d diagnosis) (problem string, final bool) {
 // inherits reports whether a controller failed like this before the trial. Noise of that time excuses only noise.
 func (t *trial) inherits(f talos.Failure) bool {
 	return slices.ContainsFunc(t.seen.Failures, func(old talos.Failure) bool {
-		return old.Source == f.Source && (old.BootTask || old.Attempts > 1) && (!old.Transient || f.Transient)
+		return old.Source == f.Source && (old.BootTask || old.Attempts > 1) && (!old.Transient || old.SinceBoot || f.Transient)
 	})
 }
 

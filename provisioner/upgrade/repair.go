@@ -149,7 +149,7 @@ func quorumFindings(s Survey, name string, seen talos.Running, reboots bool, max
 // isWorkingMember reports whether a control plane shows no sign of the failure for which it is repaired.
 func (s Survey) isWorkingMember(name string, seen talos.Running) bool {
 	etcdWorks := s.Etcd.Status[name].Err == nil && !s.Etcd.NoSpace()
-	return etcdWorks && verdict.Unready(seen) == "" && len(verdict.Convergence(name, seen)) == 0
+	return etcdWorks && verdict.Unready(seen) == "" && len(verdict.Unconverged(name, seen)) == 0
 }
 
 // asRepair completes the first record of a turn. A repair takes over the cordon of the turn that has failed.

@@ -90,7 +90,7 @@ func (s Survey) ails(m Machine) bool {
 }
 
 // unconverged reports whether Talos has not carried out the node's config.
-func (m Machine) unconverged() bool { return len(verdict.Convergence(m.Name, m.Running)) > 0 }
+func (m Machine) unconverged() bool { return len(verdict.Unconverged(m.Name, m.blameRollout())) > 0 }
 
 // mayRunConfig reports whether a turn that has not ended well may have left its config on the node.
 func (r Record) mayRunConfig() bool {

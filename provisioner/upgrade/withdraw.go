@@ -195,7 +195,7 @@ func (s Survey) reasonsToStayCordoned(m Machine) []Finding {
 	case m.Running.Reached && m.Last.UUID != "" && !sameUUID(m.Last.UUID, m.Running.Facts.UUID):
 		return []Finding{Find(CodeWrongMachine, m.Name, "%s", describe(m.Last, VerdictOtherMachine, m.Running))}
 	}
-	found := slices.Concat(checkPresence(planner{}, m, nil), fromVerdict(verdict.Convergence(m.Name, m.Running)...))
+	found := slices.Concat(checkPresence(planner{}, m, nil), fromVerdict(verdict.Unconverged(m.Name, m.blameRollout())...))
 	if m.Kubernetes != nil {
 		found = append(found, fromVerdict(m.observed().Registration()...)...)
 	}

@@ -47,7 +47,7 @@ func (c *cluster) judge() map[string][]verdict.Finding {
 		}
 		// A removed node may boot its old disk. It is judged, because it is a member again once it is healthy.
 		voter := n.controlPlane && (n.member() || n.known.Removed.IsZero() || c.isVoter(n))
-		seen := verdict.Node{Name: n.Name, ControlPlane: voter, Talos: n.vitals.Running, Installed: n.known.InstalledInCluster() || !n.answered.IsZero()}
+		seen := verdict.Node{Name: n.Name, ControlPlane: voter, Talos: verdict.AcceptFailures(n.Node, n.vitals.Running), Installed: n.known.InstalledInCluster() || !n.answered.IsZero()}
 		seen.Talos.Reached = n.answers()
 		if object := n.object(); object != nil {
 			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours && !n.working}

@@ -133,7 +133,9 @@ func Causes(r talos.Running) string {
 		text.WriteString("; its service " + c.Service + " has crashed: " + c.Message)
 	}
 	for _, f := range r.PersistentFailures() {
-		text.WriteString("; " + f.String())
+		if !f.SinceBoot { // the node has been ready in spite of that
+			text.WriteString("; " + f.String())
+		}
 	}
 	return text.String()
 }
@@ -157,23 +159,6 @@ func (n Node) findPressure() (found []Finding) {
 	}
 	for _, condition := range n.Object.Pressure {
 		found = append(found, find(Pressure, n.Name, "its Node object %s has the condition %s", n.Object.Name, condition).about(condition))
-	}
-	return found
-}
-
-// Convergence finds what Talos has not carried out on a node, which may be Ready all the same (I21).
-func Convergence(name string, r talos.Running) (found []Finding) {
-	for _, f := range r.Failures {
-		switch {
-		case !f.Persistent():
-		case f.Outdated:
-			found = append(found, find(Retrying, name, "its controller %s has failed, and has not retried with the current config yet", f.Source).about(f.Source))
-		default:
-			found = append(found, find(Failing, name, "%s", f).about(f.Source))
-		}
-	}
-	for _, d := range r.Diagnostics {
-		found = append(found, find(Diagnostic, name, "Talos reports the diagnostic %s: %s", d.ID, d.Message).about(d.ID))
 	}
 	return found
 }

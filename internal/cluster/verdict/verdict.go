@@ -75,7 +75,7 @@ var meanings = map[Code]struct {
 	Pressure:      {Unhealthy, "its kubelet evicts pods and refuses new ones: check `kubectl describe node`, and the eviction thresholds in its machine config"},
 	NodeUnknown:   {Unknown, "check `kubectl get nodes`"},
 	APIDown:       {Unknown, "check the control planes"},
-	Failing:       {Unhealthy, "it may not survive a reboot: fix its machine config, and run `provision config apply --cluster NAME`; `talosctl logs controller-runtime --nodes HOST` has the whole error"},
+	Failing:       {Unhealthy, "it may not survive a reboot: fix its machine config, and run `provision config apply --cluster NAME`; " + controllerLogHint},
 	Retrying:      {Unknown, "wait: a controller retries within 90 seconds"},
 	Diagnostic:    {Unhealthy, "`talosctl get diagnostics --nodes HOST -o yaml` has the details; if its machine config is the cause, fix it and run `provision config apply --cluster NAME`"},
 	Cordoned:      {Healthy, "if no job is changing it, `provision resume --cluster NAME` continues the stopped one, or uncordons it"},

@@ -33,7 +33,7 @@ var harmless = strings.Fields(`
 	schematic.customization.systemExtensions.officialExtensions
 	bootstrap.name bootstrap.namespace bootstrap.fieldManager bootstrap.timeout
 	upgrade.windows.cron upgrade.windows.duration upgrade.windows.timeZone
-	upgrade.bmcRescue upgrade.canary upgrade.evictBarePods upgrade.exclude upgrade.manifests upgrade.maxUnavailable
+	upgrade.acceptFailingControllers upgrade.bmcRescue upgrade.canary upgrade.evictBarePods upgrade.exclude upgrade.manifests upgrade.maxUnavailable
 	upgrade.powercycle upgrade.singleNode
 	upgrade.checks.name upgrade.checks.timeout
 	upgrade.checks.object.apiVersion upgrade.checks.object.expression upgrade.checks.object.kind

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/clients"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -17,9 +18,13 @@ type talosNodes struct{ u *Upgrade }
 
 var _ upgrade.Talos = talosNodes{}
 
+func (t talosNodes) findNode(host string) (inventory.Node, bool) {
+	return t.u.live.FindMember(func(n inventory.Node) bool { return n.IP == host })
+}
+
 // admin returns the client for the node at an address.
 func (t talosNodes) admin(host string) (clients.Talos, error) {
-	n, known := t.u.live.FindMember(func(n inventory.Node) bool { return n.IP == host })
+	n, known := t.findNode(host)
 	if !known {
 		return nil, fmt.Errorf("no node of %s has the address %s in the inventory", t.u.Request.Cluster, host)
 	}
@@ -50,7 +55,8 @@ func (t talosNodes) Inspect(ctx context.Context, host string) talos.Running {
 	if err != nil {
 		return talos.Running{Host: host, Err: err}
 	}
-	seen := admin.Inspect(ctx, host)
+	n, _ := t.findNode(host)
+	seen := verdict.AcceptFailures(n, admin.Inspect(ctx, host))
 	if seen.Reached {
 		t.u.effects.saw(host, seen)
 		t.u.mu.Lock()
