@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/pdu"
 	"github.com/talos-provision/provision/internal/testutil/userdocs"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 const community = "c0mmunity-of-the-test"
@@ -144,7 +145,13 @@ func TestWithSwappedOutletsNoRunningNodeLosesPower(t *testing.T) {
 
 	r.do("", "bmc power cycle --cluster prod --yes").says(t, exitRefused)
 	r.do("", "bmc power off --node node-02 --yes").says(t, exitRefused)
-	r.do("no\n", "bmc power off --node node-02").says(t, exitRefused, "UNPROVEN")
+	r.do("no\n", "bmc power off --node node-02").says(t, exitRefused, "prod/node-01", "CONTROL PLANE")
+	r.do("no\n", "bmc power off --node node-01").says(t, exitRefused, "UNPROVEN")
+	r.do("", "hold node-01 --cluster prod --reason dimm").says(t, exitDone)
+	refused := r.do("yes\n", "bmc power off --node node-02")
+	refused.says(t, exitRefused, "dimm")
+	r.do("", "bmc power on --node node-02 --yes").says(t, exitRefused, "dimm")
+	r.do("", printedCommand.FindStringSubmatch(refused.out + refused.err)[1]).says(t, exitDone)
 	p := startCommand(t, "--config", r.ConfigFile(), "--cluster", "prod", "--yes", "-o", "json")
 	for e := range p.events {
 		if e.NeedsPerson {
@@ -237,4 +244,46 @@ func TestADaemonReportsItsProofsAndRejectsADriverThatItLacks(t *testing.T) {
 	edit(t, r.Fleet, "nodes/demo/node-02.yaml", "driver: apc", "driver: other")
 	r.do("", "inventory validate").says(t, exitUsage, "node-02.yaml", "power.driver")
 	r.do("", "reload").says(t, exitFailed, "power.driver")
+}
+
+// newDrivenSite has one running node, whose power driver has some commands. DIR in them is the directory of the site.
+func newDrivenSite(t *testing.T, commands string) pduRack {
+	t.Helper()
+	config := prodOf(1, 0)
+	config.Adjust = noBMC
+	f := newUpgradeSite(t, config).Fleet
+	edit(t, f, "provision.yaml", "\ntalos:\n", "\npowerDrivers:\n- {name: plug, "+strings.ReplaceAll(commands, "DIR", folderOf(f))+"}\ntalos:\n")
+	edit(t, f, "nodes/prod/node-01.yaml", "bmc: null\n", "bmc: null\npower: {driver: plug}\n")
+	return pduRack{Fleet: f, t: t}
+}
+
+func TestARunningNodeWithoutAnOffCommandIsShutDownThroughTalos(t *testing.T) {
+	t.Parallel()
+	r := newDrivenSite(t, "on: [touch, DIR/on]")
+	refused := r.do("", "bmc power cycle --node node-01 --yes")
+	refused.says(t, exitRefused)
+	r.do("yes\n", printedCommand.FindStringSubmatch(refused.out + refused.err)[1]).says(t, exitDone)
+	if seen := (talos.Prober{}).Probe(t.Context(), r.Machines()[0].IP.String()); seen.State != talos.Unreachable {
+		t.Errorf("it is %s", seen.State)
+	}
+}
+
+func TestI21PowerIsNotOffWhileTalosResponds(t *testing.T) {
+	t.Parallel()
+	r := newDrivenSite(t, "on: [mv, DIR/off, DIR/on], off: [touch, DIR/off], status: [sh, -c, 'test -e DIR/off && echo off || echo on']")
+	r.do("yes\n", "bmc power off --node node-01").says(t, exitFailed, r.Machines()[0].IP.String())
+	if _, err := os.Stat(filepath.Join(folderOf(r.Fleet), "on")); err != nil {
+		t.Errorf("the outlet stays off, although it may feed another machine: %v", err)
+	}
+}
+
+func TestI6APowerCycleOutlastsItsTerminal(t *testing.T) {
+	t.Parallel()
+	r := newPDURack(t, fleet.Config{Nodes: 1}, 0)
+	edit(t, r.Fleet, "provision.yaml", "off: [snmpset,", `off: [sh, -c, 'snmpset "$@" && kill -HUP $PPID', sh,`)
+	r.do("", "install --cluster demo --yes").says(t, exitDone)
+	bootedSite{t, folderOf(r.Fleet)}.apart(nil, "bmc", "power", "cycle", "--node", "node-01", "--yes").says(t, exitDone)
+	if m := r.Machines()[0]; cuts(m) != 1 || !m.Powered() {
+		t.Errorf("it has had %v, and is on: %t", m.Harms(), m.Powered())
+	}
 }

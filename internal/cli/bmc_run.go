@@ -52,6 +52,9 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 		return err
 	}
 	defer func() { err = errors.Join(err, closeTrace()) }()
+	if job.WillBe != "" { // a closed terminal must not leave a machine off
+		defer outliveTerminal()()
+	}
 	if err := r.Run(ctx, o); err != nil {
 		return err
 	}
@@ -127,7 +130,9 @@ func describe(m *outofband.Machine) []string {
 	}
 	name += " (" + strings.TrimPrefix(words+", now "+string(id.PowerState), ", ") + ")"
 	lines := []string{name}
-	if m.Unproven {
+	if m.Result.Warning != "" {
+		lines = append(lines, "  ANOTHER MACHINE: "+m.Result.Warning)
+	} else if m.Unproven {
 		lines = append(lines, "  UNPROVEN: this outlet may feed another machine; check the cabling")
 	}
 	if m.Runs != "" {

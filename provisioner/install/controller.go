@@ -164,6 +164,7 @@ type Controller struct {
 	cycleSlots *semaphore.Weighted
 	// outletTurn lets one node at a time wait for the machine of an unproven outlet.
 	outletTurn *semaphore.Weighted
+	newProof   proofWatch
 	dhcp       dhcpActivity
 	// silentTFTP is the latest transfer that timed out at an address of no known node.
 	silentTFTP atomic.Pointer[tftp.Transfer]

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
+	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -45,6 +46,9 @@ func (c *Controller) judgeOutlet(p PlanNode, m *observation.Machine) PlanNode {
 		return p.refuse(failed(CausePowerDriver, "%w", err))
 	}
 	p.outlet, p.Outlet = o, &PlanOutlet{Name: o.Name(), Cuts: o.MayCut(m, false) == nil}
+	if owner := preflight.DescribeOutletOwner(m); owner != "" {
+		p.Warnings = append(p.Warnings, owner+": fix power.parameters, unless the cables were moved")
+	}
 	switch {
 	case p.Action == ActionResume:
 	case p.Outlet.Cuts:

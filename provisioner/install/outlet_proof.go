@@ -33,7 +33,7 @@ func (n *node) takeOutletTurn(ctx context.Context) error {
 		}
 	}
 	n.outlet.hasTurn = true
-	return nil
+	return n.c.newProof.awaitQuiet(ctx)
 }
 
 func (n *node) endOutletTurn() {
@@ -54,27 +54,34 @@ func (n *node) beginWatch() error {
 	if o.proving, o.checked = false, 0; !o.unproven {
 		return nil
 	}
+	n.c.newProof.endWatch()
 	outlets, err := state.Outlets()
 	now := time.Now()
 	others := slices.ContainsFunc(outlets, func(other store.Outlet) bool { return other.Name != o.Name() && other.Awaited.After(now) })
 	o.proving = o.was == bmc.Off && o.CanCut() && !heard && !others
-	return storeError(cmp.Or(err, n.machine.ForgetOutlet(state), state.SetOutlet(store.Outlet{Name: o.Name(), Awaited: now.Add(n.bootTimeout())})))
+	return storeError(cmp.Or(err, state.SetOutlet(store.Outlet{Name: o.Name(), Awaited: now.Add(n.bootTimeout())})))
 }
 
 // noteAppeared stores what the appearance of the node's own machine shows, and adds that to its transition.
 func (n *node) noteAppeared(next transition) (transition, error) {
-	o := &n.outlet
+	o, watch := &n.outlet, &n.c.newProof
 	if !o.unproven {
 		return next, nil
 	}
-	record := store.Outlet{Name: o.Name()}
-	if seen := n.observed(); o.proving && seen.caller != nil && !seen.confused && !n.c.asksForOutlet() {
+	watch.mu.Lock()
+	defer watch.mu.Unlock()
+	record, seen := store.Outlet{Name: o.Name()}, n.observed()
+	switch others := n.c.keepSuspects(seen.strangers); {
+	case len(others) > 0:
+		next.Message += "; its outlet stays unproven, because " + strings.Join(others, " and ") + " booted too"
+	case o.proving && seen.caller != nil && !seen.confused && !n.c.asksForOutlet():
 		record.Machine, record.Digest, record.Proven = n.machine.ID, o.Digest(), time.Now().UTC()
 		o.mayCut, next.Message = true, next.Message+"; its outlet is now proven"
-	} else {
+		n.watchProof()
+	default:
 		next.Message += "; its outlet stays unproven"
 	}
-	return next, storeError(n.c.opts.Store.SetOutlet(record))
+	return next, storeError(cmp.Or(n.machine.ForgetOutlet(n.c.opts.Store), n.c.opts.Store.SetOutlet(record)))
 }
 
 // asksForOutlet reports whether a person may be switching an unproven outlet, which could feed any machine.
@@ -111,6 +118,9 @@ func (c *Controller) noteRequest(id string) {
 		}
 		n.mu.Unlock()
 		n.wake()
+	}
+	if !asked {
+		c.revokeNewProof(id)
 	}
 }
 
@@ -154,7 +164,7 @@ func (n *node) nothingAppeared() (transition, error) {
 			return transition{}, n.wrongMachine(other)
 		}
 	}
-	if err := n.machine.ForgetOutlet(n.c.opts.Store); err != nil {
+	if err := n.disproveOutlet(); err != nil {
 		return transition{}, storeError(err)
 	}
 	f := failed(CauseNotSwitchedOn, "%s was switched on, and the machine did not request its script within %s", o.Name(), n.bootTimeout())
@@ -186,9 +196,18 @@ func (n *node) wrongMachine(other inventory.Node) error {
 	return &Failure{Cause: CauseIdentity, Hold: true, Err: errors.New(reason + "; both nodes are on hold"), Hint: hint}
 }
 
+// disproveOutlet keeps the machine's proof if that is about another outlet than the node's.
+func (n *node) disproveOutlet() error {
+	outlets, err := n.c.opts.Store.Outlets()
+	if slices.ContainsFunc(outlets, func(o store.Outlet) bool { return o.Name == n.outlet.Name() && o.Machine == n.machine.ID }) {
+		return n.machine.ForgetOutlet(n.c.opts.Store)
+	}
+	return err
+}
+
 // notItsOutlet is the failure of a node whose Talos answers while its outlet is off.
 func (n *node) notItsOutlet(host string) error {
-	if err := n.machine.ForgetOutlet(n.c.opts.Store); err != nil {
+	if err := n.disproveOutlet(); err != nil {
 		return storeError(err)
 	}
 	f := held(CauseIdentity, "its Talos responds at %s, but its outlet %s is off", host, n.outlet.Name())
@@ -199,16 +218,20 @@ func (n *node) notItsOutlet(host string) error {
 // reviewTimeout limits reviewOutlets, so that a silent PDU does not delay a run.
 const reviewTimeout = 30 * time.Second
 
-// reviewOutlets deletes the proofs that a plan contradicts: the node names another outlet, or its Talos answers while the
-// outlet is off.
+// reviewOutlets deletes the proof of each outlet that is off while the Talos of its machine answers. That the node names another
+// outlet is no evidence, because that may be the mistake.
 func (c *Controller) reviewOutlets(ctx context.Context, plan Plan) error {
 	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
 	defer cancel()
 	for _, p := range plan.Nodes {
-		if p.proof == nil || p.proof.Name == p.node.Power.Key() && (p.configured == nil && !p.empty || !c.outletIsOff(ctx, p.node)) {
+		if p.proof == nil || p.configured == nil && !p.empty {
 			continue
 		}
-		c.opts.Log.Warn("an outlet is no longer proven: its node names another one, or runs while it is off", "node", p.node.ID(), "outlet", p.proof.Name)
+		user := slices.IndexFunc(plan.Nodes, func(other PlanNode) bool { return other.node.Power.Key() == p.proof.Name })
+		if user < 0 || !c.outletIsOff(ctx, plan.Nodes[user].node) {
+			continue
+		}
+		c.opts.Log.Warn("an outlet is no longer proven: its node runs while it is off", "node", p.node.ID(), "outlet", p.proof.Name)
 		if err := c.opts.Store.SetOutlet(store.Outlet{Name: p.proof.Name}); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -94,7 +95,37 @@ func TestAMachineThatRebootsMeanwhileIsNotTheWrongOne(t *testing.T) {
 	inRack(t, 2, func(_ *testing.T, r *rack) {
 		r.on[1], r.w.machines[1].on, r.w.machines[1].post = true, true, time.Second
 		time.AfterFunc(time.Second, func() { r.w.reboot(r.w.machines[1], true) })
+		r.expect(1, "on 1", upAndUnproven, outcome{})
+	})
+}
+
+func TestI14ASlowerMachineOnTheSameOutletTakesTheProofBack(t *testing.T) {
+	t.Parallel()
+	inRack(t, 2, func(_ *testing.T, r *rack) {
+		r.onEvent = func(e store.Event) {
+			if e.Node == "node-1" && State(e.State) == PowerCycled {
+				c, _ := r.w.controller()
+				time.AfterFunc(time.Second, func() { scriptFor(c, r.lab, r.w.machines[1].facts) })
+			}
+		}
+		r.expect(1, "on 1", upAndUnproven, outcome{})
+	})
+}
+
+func TestI11AProofOutlastsAnEditAndProtectsItsMachine(t *testing.T) {
+	t.Parallel()
+	inRack(t, 2, func(t *testing.T, r *rack) {
 		r.expect(1, "on 1", upAndProven, outcome{})
+		r.hang(0)
+		r.nodes[0].Power, r.nodes[1].Power = atOutlet(2), atOutlet(1)
+		r.on[0], r.on[1] = false, true
+		r.expect(1, "", outcome{State: Failed, Cause: CauseNotSwitchedOn, Proven: true}, outcome{})
+		if err := machines.Hold(r.state, r.nodes[0], store.Hold{By: "test", Since: time.Now()}); err != nil {
+			t.Fatal(err)
+		}
+		if got, commands := r.install(2); got[1].Cause != CauseHeld || commands != nil {
+			t.Errorf("node 2 is %+v after %v", got[1], commands)
+		}
 	})
 }
 
@@ -122,10 +153,6 @@ func TestI14AProofEndsWithEvidenceToTheContrary(t *testing.T) {
 		want     outcome
 	}{
 		"its outlet is off while it runs": {func(r *rack) { r.on[0] = false }, "", upAndUnproven},
-		"it names another outlet": {func(r *rack) {
-			r.w.powerDown(r.w.machines[0])
-			r.nodes[0].Power, r.nodes[1].Power, r.on[1] = atOutlet(2), atOutlet(1), true
-		}, "", neverCame},
 		"it stays away after a power cycle": {func(r *rack) {
 			r.w.powerDown(r.w.machines[0])
 			r.w.machines[0].dead = true

@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -46,6 +47,11 @@ func (n *node) observe(ctx context.Context, t observation.Target) (*observation.
 		var outlets []store.Outlet
 		outlets, err = n.c.opts.Store.Outlets()
 		m.Known.Outlet = n.machine.OutletAmong(outlets)
+	}
+	if err == nil && m.Known.OutletOwner != nil {
+		var now machines.Found
+		now, err = machines.At(n.c.opts.Store, n.Node)
+		m.Known.OutletOwner = now.OutletOwner
 	}
 	if err != nil && ctx.Err() == nil {
 		return nil, &lifecycle.StoreError{Err: err}

@@ -85,6 +85,8 @@ type Found struct {
 	Stale *record.StaleMember
 	// Outlet is nil unless an outlet has been shown to feed the machine.
 	Outlet *store.Outlet
+	// OutletOwner is nil unless the outlet that the node names has been shown to feed another machine.
+	OutletOwner *Found
 
 	node       inventory.Node
 	lookalikes []store.Machine // only of a new machine
@@ -125,6 +127,7 @@ func (k *Known) Find(n inventory.Node, reported identity.Facts) Found {
 	}
 	k.setCandidates(&f, maybe, lookalikes)
 	f.Hold, f.Stale, f.Outlet = f.heldBy(k.holds), f.staleAmong(k.stale), f.OutletAmong(k.outlets)
+	f.OutletOwner = k.findOutletOwner(f)
 	return f
 }
 

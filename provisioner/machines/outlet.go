@@ -23,6 +23,26 @@ func (f Found) OutletAmong(outlets []store.Outlet) *store.Outlet {
 	return &outlets[i]
 }
 
+// findOutletOwner protects a machine from an edit that gives its outlet to another node (I11).
+func (k *Known) findOutletOwner(f Found) *Found {
+	if f.node.Power.Driver == "" {
+		return nil
+	}
+	name := f.node.Power.Key()
+	for _, o := range k.outlets {
+		if o.Name != name || o.Machine == f.ID {
+			continue
+		}
+		if i := slices.IndexFunc(k.all, func(m store.Machine) bool { return m.ID == o.Machine }); i >= 0 {
+			owner := Found{Machine: k.all[i]}
+			owner.Hold = owner.heldBy(k.holds)
+			owner.Stale = owner.staleAmong(k.stale)
+			return &owner
+		}
+	}
+	return nil
+}
+
 // ForgetOutlet deletes the proof that an outlet feeds the machine, if there is one.
 func (f Found) ForgetOutlet(s *store.Store) error {
 	outlets, err := s.Outlets()

@@ -27,7 +27,7 @@ func (b *Batch) admit(ctx context.Context) error {
 	for _, m := range remaining {
 		m.Hold, m.HoldUnknown = m.observed.Known.Hold, m.observed.StateErr
 		if m.observed.RunsConfig() {
-			m.Runs = strings.TrimSpace("a configured Talos at " + m.observed.Host + " " + roleNotes[m.observed.Role])
+			m.Runs = describeTalos(m.observed)
 		}
 		// If the state is broken, a person can still confirm a machine. If only rights are missing, the
 		// person can find out instead.
@@ -35,7 +35,7 @@ func (b *Batch) admit(ctx context.Context) error {
 		var against error
 		switch {
 		case m.outlet != nil:
-			against = b.admitOutlet(m)
+			against = b.admitOutlet(ctx, m)
 		case b.Job.switchesOff:
 			against = power.MaySwitchOff(m.node())
 		}
@@ -47,6 +47,10 @@ func (b *Batch) admit(ctx context.Context) error {
 		return b.opts.Confirm(ctx, asked)
 	}
 	return nil
+}
+
+func describeTalos(m *observation.Machine) string {
+	return strings.TrimSpace("a configured Talos at " + m.Host + " " + roleNotes[m.Role])
 }
 
 var roleNotes = map[observation.Role]string{observation.ControlPlane: "as a CONTROL PLANE", observation.Worker: "as a worker"}
@@ -126,6 +130,7 @@ func (b *Batch) currentObserver(ctx context.Context) (*observation.Observer, err
 const holdsTimeout = 10 * time.Second
 
 func (m *Machine) refuse(why, hint string) {
+	m.Result.Warning = ""
 	m.Result.Outcome, m.Result.Error = Refused, why+"; nothing was done; "+hint
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"cmp"
+
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/outlet"
@@ -11,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Outlet is the power driver of a node. It cannot tell which machine it feeds. So anybody may switch it on, but a cut
@@ -62,14 +65,19 @@ func (o *Outlet) Command(action string) string {
 // it may feed another machine.
 func (o *Outlet) MayCut(m *observation.Machine, confirmed bool) error {
 	switch {
-	case !o.CanCut():
+	case !o.CanCut() && m.System == observation.Configured:
 		return preflight.Refusal{
 			Code: preflight.CodeBMC, Text: "its power driver " + o.node.Power.Driver + " has no command off",
+			Hint: "shut it down through Talos with `" + o.Command("off") + "`, and then run `" + o.Command("on") + "`",
+		}
+	case !o.CanCut():
+		return preflight.Refusal{
+			Code: preflight.CodeBMC, Text: "its power driver " + o.node.Power.Driver + " has no command off, and no Talos of its cluster runs on it",
 			Hint: "press the machine's power button",
 		}
 	case !confirmed && !o.Feeds(m):
 		return preflight.Refusal{
-			Code: preflight.CodeWrongMachine, Text: "the outlet " + o.Name() + " has not been shown to feed its machine",
+			Code: preflight.CodeWrongMachine, Text: cmp.Or(preflight.DescribeOutletOwner(m), "the outlet "+o.Name()+" has not been shown to feed its machine"),
 			Hint: "check the cabling, run this command at a terminal without --yes, and confirm it",
 		}
 	}
@@ -93,6 +101,20 @@ func (o *Outlet) PowerOff(ctx context.Context, permit preflight.Permit, confirme
 		return err
 	}
 	return o.driver.Off(ctx)
+}
+
+// ShutDown asks Talos to power the machine off, for a driver that cannot. The node has proven its identity, so the outlet needs no proof.
+func (o *Outlet) ShutDown(ctx context.Context, permit preflight.Permit, node talos.Admin) error {
+	if err := o.permitted(permit, preflight.PowerOff); err != nil {
+		return err
+	}
+	if permit.Machine().System != observation.Configured {
+		return o.MayCut(permit.Machine(), false)
+	}
+	if err := MaySwitchOff(o.node); err != nil {
+		return err
+	}
+	return node.Shutdown(ctx, permit.Machine().Host)
 }
 
 // StayOff waits until a machine has noticed that its power was cut.

@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -47,6 +48,8 @@ var (
 		func(m *machine, _ *Consent) { m.Known.Hold = &store.Hold{} },
 		func(m *machine, _ *Consent) { m.Known.Hold = &store.Hold{Removed: true} },
 		func(m *machine, _ *Consent) { m.Known.Hold = &store.Hold{Removed: true, ToMaintenance: true} },
+		func(m *machine, _ *Consent) { m.Known.OutletOwner = &machines.Found{Hold: &store.Hold{}} },
+		func(m *machine, _ *Consent) { m.Known.OutletOwner = &machines.Found{Stale: &record.StaleMember{}} },
 		func(m *machine, _ *Consent) { m.StateErr = errSilent },
 	}
 	conflicts = dimension{unchanged, func(m *machine, _ *Consent) { m.Conflict = "it is another machine" }}
@@ -156,6 +159,7 @@ func breach(m *machine, a Action, c Consent) string {
 		{"I1: nothing identifies it", m.Anonymous != "" && is(Install|Reinstall|Wipe)},
 		{"I15: a person would stop it long after the check", manual && configured && a == Reinstall},
 		{"I11: it is held", (m.StateErr != nil || m.Known.Hold != nil && (!removal && a != WipeData || !m.Known.Hold.Removed)) && (a != Manual || !c.Held)},
+		{"I11: its outlet feeds a protected machine", m.Known.OutletOwner != nil && (is(Install|Reinstall) || a == Manual && m.Known.OutletOwner.Hold != nil)},
 		{"I2: it runs a configured Talos", configured && is(Install|Wipe|Sweep|Configure)},
 		{"I2: it was installed", a == Install && silent && !c.Begun && m.Known.ConfiguredBy != ""},
 		{"I11: it would start with stale etcd data", m.Known.Stale != nil && m.System != observation.Maintenance && is(Install|Configure|Reboot)},

@@ -26,6 +26,8 @@ var rules = []struct {
 	{everything, CodeHeld, held},
 	{everything, CodeWrongMachine, conflict},
 	{Start | Install | Configure | Reboot, CodeStaleEtcd, staleEtcd},
+	{Manual | Install | Reinstall, CodeHeld, outletOwnerHeld},
+	{Start | Install | Reinstall, CodeStaleEtcd, outletOwnerStale},
 	{powers, CodeBMC, silentBMC},
 	{Install | wipes, CodeWrongMachine, anonymous},
 

@@ -1,0 +1,67 @@
+package install
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// proofWatch is the newest proof of an outlet. That may also feed a slower machine, whose request takes the proof back.
+type proofWatch struct {
+	mu   sync.Mutex
+	node *node // nil if no proof is watched
+	// Before quiet, no other unproven outlet is switched on, because it would explain such a request. The watch ends at until.
+	quiet, until time.Time
+}
+
+// watchProof needs the lock of the watch. A second machine may take half as long again as the first.
+func (n *node) watchProof() {
+	w, on := &n.c.newProof, n.snapshot().LastPowerOn
+	w.node = n
+	w.quiet = time.Now().Add(time.Since(on) / 2)
+	w.until = on.Add(n.bootTimeout())
+}
+
+func (w *proofWatch) awaitQuiet(ctx context.Context) error {
+	w.mu.Lock()
+	quiet := w.quiet
+	w.mu.Unlock()
+	return clock.Sleep(ctx, time.Until(quiet))
+}
+
+func (w *proofWatch) endWatch() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.node = nil
+}
+
+// revokeNewProof is for a request of a node's machine that no run explains.
+func (c *Controller) revokeNewProof(id string) {
+	w := &c.newProof
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	n := w.node
+	if n == nil || n.ID() == id || time.Now().After(w.until) {
+		return
+	}
+	if _, suspect := c.suspect(id); !suspect {
+		return
+	}
+	if err := c.opts.Store.SetOutlet(store.Outlet{Name: n.Power.Key()}); err != nil {
+		c.opts.Log.Error("cannot delete the proof of an outlet that may feed two machines", "node", n.ID(), "other", id, "error", err)
+		return
+	}
+	w.node = nil
+	c.opts.Log.Warn("an outlet is no longer proven, because a second machine has booted: check the cabling", "node", n.ID(), "outlet", n.Power.Key(), "other", id)
+}
+
+func (c *Controller) keepSuspects(ids []string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+		_, suspect := c.suspect(id)
+		return !suspect
+	})
+}
