@@ -42,7 +42,7 @@ func TestI16AMirroredSystemDiskIsInstalledAndReinstalledWithItsDisksNamed(t *tes
 	s.provision("cluster", "init", "--install-disk", "/dev/disk/by-id/md-name-talos:boot").says(t, exitDone)
 	recipe := patches.Recipe("mirror", patches.Documents)[0]
 	put(t, s.Fleet, "configs/prod/"+recipe.Path, strings.Replace(recipe.Text, "disk.size < 600u * GB", `disk.serial != "RIGHT"`, 1))
-	s.provision("--yes").says(t, exitRefused, "ceph-data", "talosctl wipe disk sdc")
+	s.provision("--yes").says(t, exitRefused, "ceph-data", "provision wipe node-01 --cluster prod --disk DATA")
 
 	put(t, s.Fleet, "configs/prod/"+recipe.Path, recipe.Text)
 	named := []string{"all of /dev/sda, as part of the mirror (disk serial LEFT)", "all of /dev/sdb, as part of the mirror (disk serial RIGHT)"}

@@ -46,12 +46,11 @@ func (m *Machine) args(boot redfishtest.Boot, serial, rom string) []string {
 			"-device", "virtio-net-pci,netdev=net1,romfile=,mac="+escape(c.SecondMAC))
 	}
 	for i, d := range c.DataDisks {
-		device := fmt.Sprintf("virtio-blk-pci,drive=data%d", i)
-		if d.Serial != "" {
-			device += ",serial=" + escape(d.Serial)
-		}
 		// QEMU ignores a discard by default, as a hard disk does.
-		args = append(args, "-drive", fmt.Sprintf("if=none,id=data%d,format=raw,readonly=%t,file=%s", i, d.ReadOnly, escape(d.Path)), "-device", device)
+		args = append(args, "-drive", fmt.Sprintf("if=none,id=data%d,format=raw,readonly=%t,file=%s", i, d.ReadOnly, escape(d.Path)))
+		for _, device := range d.devices(i) {
+			args = append(args, "-device", device)
+		}
 	}
 	args = append(args, m.smbios()...)
 	if c.Kernel != "" {
@@ -161,4 +160,20 @@ func copyFile(source, target string) error {
 		return fmt.Errorf("copying %s to %s: %w", source, target, err)
 	}
 	return out.Close()
+}
+
+// devices returns the devices that attach the drive with a number.
+func (d DataDisk) devices(number int) []string {
+	drive, serial := fmt.Sprint("data", number), ""
+	if d.Serial != "" {
+		serial = ",serial=" + escape(d.Serial)
+	}
+	switch d.Bus {
+	case NVMeSubsystem:
+		return []string{"nvme-subsys,id=subsys" + drive, "nvme,subsys=subsys" + drive + serial, "nvme-ns,shared=on,drive=" + drive}
+	case USB:
+		return []string{"qemu-xhci,id=usb" + drive, "usb-storage,bus=usb" + drive + ".0,drive=" + drive + serial}
+	default:
+		return []string{"virtio-blk-pci,drive=" + drive + serial}
+	}
 }

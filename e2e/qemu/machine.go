@@ -69,7 +69,18 @@ type DataDisk struct {
 	ReadOnly bool
 	// Serial may be empty. Virtio has room for 20 characters.
 	Serial string
+	Bus    Bus
 }
+
+// Bus is how a disk is attached.
+type Bus int
+
+// The buses. The namespace of an NVMeSubsystem can have several controllers, as that of an enterprise drive.
+const (
+	Virtio Bus = iota
+	NVMeSubsystem
+	USB
+)
 
 // Machine is one computer. It implements redfishtest.Machine.
 type Machine struct {

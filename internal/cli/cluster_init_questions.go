@@ -155,7 +155,11 @@ func diskProposal(n *layout.Node) (text string) {
 		text = "its install disk " + n.NamedDisk() + " was not found; "
 	}
 	if disk, found := n.LikelyDisk(); found {
-		return fmt.Sprintf("%s%s is proposed; other disks: %d", text, disk.Summary(), len(n.Hardware.Disks)-1)
+		text += disk.Summary() + " is proposed"
+		if disk.Contents != "" {
+			text += ", and has " + disk.Contents
+		}
+		return fmt.Sprintf("%s; other disks: %d", text, len(n.Hardware.Disks)-1)
 	}
 	return text + "no suitable disk was reported"
 }

@@ -5,13 +5,16 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/layout"
 	"github.com/talos-provision/provision/internal/setup/sops"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // initResult has what `cluster init` has written.
@@ -89,6 +92,7 @@ func (r initResult) printLayout(w io.Writer, c *clusterAnswers, next flags) erro
 		}
 		return []string{n.Name, n.Role(), orDash(n.IP), n.Link(), orDash(disk)}
 	})
+	printUsedDisks(w, c.Where(func(n *layout.Node) bool { return n.IsPending() && n.Hardware != nil }))
 	say(w, "\nThe Kubernetes API is at %s.\n", r.Endpoint)
 	next.cluster, next.sudo = r.Cluster, next.server == ""
 	if open := c.withoutDisk(); len(open) > 0 {
@@ -104,4 +108,34 @@ func (r initResult) printLayout(w io.Writer, c *clusterAnswers, next flags) erro
 	}
 	next.exclude = foldNames(layout.Names(lost))
 	return cmp.Or(err, tell(w, "Next: %s\n", next.propose("install")))
+}
+
+// printUsedDisks shows the disks that are not empty, and the wipes that must precede the installation.
+func printUsedDisks(w io.Writer, nodes []*layout.Node) {
+	for _, g := range grouped(nodes, listUsedDisks, func(n *layout.Node) string { return n.Name }) {
+		if g.key != "" {
+			say(w, "\nAt the last run, these disks of %s were not empty:\n%s", foldNames(g.names), g.key)
+		}
+	}
+	for _, n := range nodes {
+		if disk, _ := n.ChosenDisk(); disk.WipeWith != "" {
+			say(w, "\n%s cannot be installed while an array or a volume holds %s. To destroy that with all its data, run `%s`.\n",
+				n.Name, disk.Path, diskinfo.WipeCommand(n.Node, []string{disk.WipeWith}, talos.WipeFast))
+		}
+	}
+}
+
+func listUsedDisks(n *layout.Node) string {
+	var lines strings.Builder
+	chosen, _ := n.ChosenDisk()
+	for _, d := range n.Hardware.Disks {
+		switch {
+		case d.Contents == "", d.System:
+		case d.Path == chosen.Path:
+			say(&lines, "  %s, the INSTALL DISK: %s\n", d.Summary(), d.Contents)
+		default:
+			say(&lines, "  %s: %s\n", d.Summary(), d.Contents)
+		}
+	}
+	return lines.String()
 }

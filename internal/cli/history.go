@@ -45,12 +45,27 @@ func (a *app) history(ctx context.Context) error {
 		return a.printJSON(past)
 	}
 	err = tableOf(a.out, []string{"STARTED", "CLUSTER", "WHAT", "OUTCOME", "NODES", "FAILED", "HELD", "TOOK", "BY", "COMMIT", "MESSAGE"}, past, historyRow)
-	rows := wipedRows(past)
-	if err != nil || len(rows) == 0 {
-		return err
+	printRows := func(heading []string, rows [][]string) {
+		if err == nil && len(rows) > 0 {
+			say(a.out, "\n")
+			err = tableOf(a.out, heading, rows, func(row []string) []string { return row })
+		}
 	}
-	say(a.out, "\n")
-	return tableOf(a.out, []string{"WIPED", "CLUSTER", "NODE", "DISK", "METHOD", "VERIFIED", "BY"}, rows, func(row []string) []string { return row })
+	printRows([]string{"WIPED", "CLUSTER", "NODE", "DISK", "METHOD", "VERIFIED", "BY"}, wipedRows(past))
+	printRows([]string{"NOT WIPED", "CLUSTER", "NODE", "DISK", "REASON", "COMMAND"}, skippedRows(past))
+	return err
+}
+
+func skippedRows(past []store.Past) (rows [][]string) {
+	for _, p := range past {
+		if p.Wiped == nil {
+			continue
+		}
+		for _, s := range p.Wiped.Skipped {
+			rows = append(rows, []string{p.Started.Local().Format(time.DateTime), p.Cluster, s.Node, s.Disk.Name(), "it " + s.Reason, orDash(s.Command)})
+		}
+	}
+	return rows
 }
 
 func wipedRows(past []store.Past) (rows [][]string) {

@@ -50,8 +50,7 @@ Rollouts and missing secrets do not change the status.`,
 	c.Flags().StringVar(&a.flags.reinstall, "reinstall", "", "plan a run with this --reinstall")
 	c.Flags().BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "plan a run with --accept-data-loss")
 	c.Flags().StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", "plan a run with this --wipe-volumes")
-	c.Flags().StringVar(&a.flags.wipeDataDisks, "wipe-data-disks", "", "plan a run with --wipe-data-disks and this `method`")
-	c.Flags().Lookup("wipe-data-disks").NoOptDefVal = "fast"
+	addWipeDataDisks(c.Flags(), &a.flags.wipeDataDisks, "plan a run with --wipe-data-disks and this `method`")
 	c.Flags().BoolVar(&a.flags.outsideWindow, "outside-window", false, "plan a run with --outside-window")
 	c.Flags().BoolVar(&a.flags.noDrain, "no-drain", false, "plan a run with --no-drain")
 	c.Flags().BoolVar(&a.flags.evictBarePods, "evict-bare-pods", false, "plan a run with --evict-bare-pods")

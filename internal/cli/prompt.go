@@ -70,7 +70,7 @@ func (s *session) confirm(ctx context.Context, plan install.Plan) error {
 // withDataWipe returns the nodes whose data disks the plan would wipe.
 func withDataWipe(plan install.Plan) (names []string) {
 	for _, n := range plan.Nodes {
-		if n.DataWipe != nil {
+		if n.DataWipe != nil && len(n.DataWipe.Disks) > 0 {
 			names = append(names, n.Node)
 		}
 	}

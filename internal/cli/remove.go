@@ -38,6 +38,7 @@ From there it is installed without a BMC or a network boot.
 With --wipe-data-disks, it also wipes all local disks without a system volume, as
 ` + "`provision wipe`" + ` does. A disk that is still in use after the drain is wiped by the reset,
 with the method fast and unverified. With --to-maintenance, each is wiped and verified there.
+The plan, the result and the history name each disk that is left out, such as a USB disk.
 
 Use --dead for a node that will not come back. remove then checks that the node does not
 respond, and powers its machine off through the BMC. To reinstall a node under its
@@ -63,8 +64,7 @@ safety; 130 interrupted (run it again to continue).`,
 	p.BoolVar(&f.AcceptDHCP, "accept-dhcp", false, "with --to-maintenance: reset a node that loses its static address, and then depends on DHCP")
 	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "remove one of two control planes, which leaves a single copy of the cluster's data (etcd)")
 	p.StringVar(&f.WipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
-	p.StringVar(&f.WipeDataDisks, "wipe-data-disks", "", wipeDataDisksUsage)
-	p.Lookup("wipe-data-disks").NoOptDefVal = "fast"
+	addWipeDataDisks(p, &f.WipeDataDisks, wipeDataDisksUsage)
 	p.BoolVar(&f.EvictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which are not recreated")
 	p.BoolVar(&f.NoSnapshot, "no-snapshot", false, noSnapshotUsage)
 	p.BoolVar(&f.OutsideWindow, "outside-window", false, "start even if no maintenance window is open")
@@ -159,6 +159,7 @@ func (j *removalJob) report() error {
 	if j.request.ToMaintenance {
 		say(j.s.errOut, "  -> it is waiting in maintenance mode. To reinstall it: %s\n", j.planned.Next)
 	}
+	j.s.warnOfSkipped(j.planned.Skipped)
 	return nil
 }
 

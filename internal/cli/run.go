@@ -49,8 +49,7 @@ func (a *app) runFlags(cmd *cobra.Command) {
 	f.StringVar(&a.flags.reinstall, "reinstall", "", "nodes that may be WIPED and reinstalled even if they run a configured Talos")
 	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes, or bootstrap an empty etcd, even if the cluster's etcd data may be permanently LOST")
 	f.StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
-	f.StringVar(&a.flags.wipeDataDisks, "wipe-data-disks", "", "with --reinstall: "+wipeDataDisksUsage)
-	f.Lookup("wipe-data-disks").NoOptDefVal = "fast"
+	addWipeDataDisks(f, &a.flags.wipeDataDisks, "with --reinstall: "+wipeDataDisksUsage)
 	f.BoolVar(&a.flags.outsideWindow, "outside-window", false, "reinstall running nodes even if no maintenance window is open")
 	f.BoolVar(&a.flags.noDrain, "no-drain", false, "reinstall running nodes without evicting their pods, and without the Kubernetes API")
 	f.BoolVar(&a.flags.evictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which are not recreated")
@@ -124,7 +123,13 @@ func (s *session) runPlan(ctx context.Context, d client, request web.RunRequest,
 	if err != nil {
 		return err
 	}
-	return s.showRun(ctx, d, info, plannedRows(answer.Plan, records))
+	err = s.showRun(ctx, d, info, plannedRows(answer.Plan, records))
+	for _, n := range answer.Plan.Nodes {
+		if n.DataWipe != nil {
+			s.warnOfSkipped(n.DataWipe.Skipped)
+		}
+	}
+	return err
 }
 
 // showRun shows a run until it ends, and then how it ended.

@@ -10,8 +10,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-const wipeDataDisksUsage = "also wipe all data disks, with the `method` fast or zeroes"
-
 func wipeCommand(a *app) *cobra.Command {
 	var (
 		r      web.WipeRequest

@@ -40,7 +40,7 @@ func consentTo(w *store.DataWipe) preflight.DataWipe {
 	if w == nil {
 		return preflight.DataWipe{}
 	}
-	return preflight.DataWipe{Method: talos.WipeMethod(w.Method), Disks: w.Disks}
+	return preflight.DataWipe{Method: talos.WipeMethod(w.Method), Disks: w.Disks, Skipped: w.Skipped}
 }
 
 // wipesData reports whether a node is in maintenance, and has data disks left to wipe.
@@ -66,10 +66,13 @@ func (n *node) wipeData(ctx context.Context) (transition, error) {
 		return transition{}, err
 	}
 	job := diskwipe.Job{State: n.c.opts.Store, Run: n.run.ID, Tell: n.tell}
+	if err := job.ReportSkipped(n.Node, permit.DataWipe().Skipped); err != nil {
+		return transition{}, err
+	}
 	err = job.InPlace(ctx, permit, preflight.InMaintenance(n.c.maintenance.disks, n.checkMachine))
 	switch _, refused := errors.AsType[preflight.Refusal](err); {
 	case err == nil:
-		return transition{State: Maintenance, Message: "is in maintenance mode, and its data disks are wiped", Change: func(r *store.Node) { r.DataWipe = nil }}, nil
+		return transition{State: Maintenance, Message: "is in maintenance mode, and " + diskwipe.Scope(permit.DataWipe()) + " wiped", Change: func(r *store.Node) { r.DataWipe = nil }}, nil
 	case ctx.Err() != nil:
 		return transition{}, ctx.Err()
 	case refused, lifecycle.IsStoreError(err):

@@ -31,17 +31,17 @@ func (c *Controller) judgeData(ctx context.Context, p PlanNode, m *observation.M
 	case !p.Reinstall, request.Automatic:
 	case request.Continued && resumes:
 		request.WipeDataDisks = talos.WipeMethod(left.Method)
-		return c.withDataWipe(p, left.Disks, request)
+		return c.withDataWipe(p, consentTo(left), request)
 	case request.Continued, request.WipeDataDisks == "":
 	case resumes && left.Method == string(request.WipeDataDisks):
-		return c.withDataWipe(p, left.Disks, request)
+		return c.withDataWipe(p, consentTo(left), request)
 	case p.awaitsConfig():
 		return c.selectDataDisks(ctx, p, m, request)
 	default:
 		p.Warnings = append(p.Warnings, "its data disks are not wiped, because it was reinstalled already: use `provision wipe`")
 		return p
 	}
-	if left == nil || !p.awaitsConfig() {
+	if left == nil || len(left.Disks) == 0 || !p.awaitsConfig() {
 		return p
 	}
 	request.WipeDataDisks = talos.WipeMethod(left.Method)
@@ -75,8 +75,8 @@ func (c *Controller) selectDataDisks(ctx context.Context, p PlanNode, observed *
 	if m.System == observation.Maintenance {
 		action = preflight.WipeData
 	}
-	consent.Data = preflight.DataWipe{Method: request.WipeDataDisks, Disks: preflight.AllDataDisks(m)}
-	if len(consent.Data.Disks) == 0 {
+	consent.Data = preflight.AllDataDisks(m, action, request.WipeDataDisks)
+	if len(consent.Data.Disks)+len(consent.Data.Skipped) == 0 {
 		p.Reason += "; it has no data disks"
 		return p
 	}
@@ -88,36 +88,43 @@ func (c *Controller) selectDataDisks(ctx context.Context, p PlanNode, observed *
 		}
 		return p.refuseData(f)
 	}
-	return c.withDataWipe(p, consent.Data.Disks, request)
+	p.Warnings = append(p.Warnings, consent.Data.Warnings(m)...)
+	return c.withDataWipe(p, consent.Data, request)
 }
 
 // withDataWipe returns a node whose plan names the disks, or holds it if the run could not wipe them (I12, I16).
-func (c *Controller) withDataWipe(p PlanNode, disks []store.DataDisk, request Request) PlanNode {
+func (c *Controller) withDataWipe(p PlanNode, w preflight.DataWipe, request Request) PlanNode {
+	for _, skipped := range w.Skipped {
+		p.Warnings = append(p.Warnings, skipped.String())
+	}
+	unsupported := c.maintenance.disks == nil || !talos.WipesInMaintenance(p.TalosVersion)
+	skipsMaintenance := cmp.Or(p.state, State(p.record.State)) != Maintenance && c.fetchesConfig(p.node, p.Until)
 	switch {
-	case c.maintenance.disks == nil || !talos.WipesInMaintenance(p.TalosVersion):
+	case len(w.Disks) == 0 && (unsupported || skipsMaintenance):
+		return p
+	case unsupported:
 		f := held(CauseVolumes, "Talos %s cannot wipe data disks in maintenance mode", p.TalosVersion)
 		f.Hint = "omit --wipe-data-disks, and use `provision wipe` once it is installed; or raise its talosVersion"
 		return p.refuseData(f)
-	case cmp.Or(p.state, State(p.record.State)) != Maintenance && c.fetchesConfig(p.node, p.Until):
+	case skipsMaintenance:
 		return p.refuseData(viaMaintenance(p.node, request, errors.New("with talos.delivery: url it does not stop in maintenance mode, where data disks are wiped")))
 	case p.Action == ActionDone:
 		p.Action = ActionConfigure
 	}
-	p.DataWipe = &store.DataWipe{Method: string(request.WipeDataDisks), Disks: disks}
-	p.Reason += "; its data disks are wiped with the method " + p.DataWipe.Method
-	for _, d := range disks {
+	p.DataWipe = &store.DataWipe{Method: string(w.Method), Disks: append([]store.DataDisk{}, w.Disks...), Skipped: w.Skipped}
+	p.Reason += "; " + diskwipe.Scope(w) + " wiped with the method " + p.DataWipe.Method
+	for _, d := range w.Disks {
 		p.Destroys = append(p.Destroys, "all of the data disk "+d.String())
 	}
-	w := consentTo(p.DataWipe)
 	if caveat := diskwipe.Caveat(w); caveat != "" {
 		p.Warnings = append(p.Warnings, caveat)
 	}
-	if w.Method == talos.WipeZeroes {
+	if w.Method == talos.WipeZeroes && len(w.Disks) > 0 {
 		away := "it stays in maintenance mode"
 		if p.role == observation.ControlPlane {
 			away += ", and out of etcd,"
 		}
-		p.Warnings = append(p.Warnings, away+" while it wipes "+diskwipe.Describe(w))
+		p.Warnings = append(p.Warnings, away+" while it wipes "+diskwipe.Describe(w), diskwipe.SystemDiskCaveat)
 	}
 	return p
 }

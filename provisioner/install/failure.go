@@ -33,7 +33,7 @@ const (
 	CausePower             Cause = "power"                         // the machine did not reach the power state before the timeout. Some machines ignore the power button
 	CauseNoDHCP            Cause = "no DHCP seen"                  // no DHCP request of this machine arrived after its power-on. Its screen shows PXE-E51 or PXE-E61. A machine in another subnet needs a relay
 	CauseNoAddress         Cause = "no address left"               // the machine requested an address, and the DHCP server had none. The message names the range or the reserved address
-	CauseNoScript          Cause = "iPXE never asked"              // the firmware got an address, but no request for a boot script came. The reason is another DHCP server (PXE-E53, E16, E99), blocked TFTP (E18, E32), Secure Boot, or a link that was lost when iPXE started
+	CauseNoScript          Cause = "iPXE never asked"              // the machine sent DHCP requests, but none for a boot script. The message has its last packet. The reason is another DHCP server (PXE-E53, E16, E99), blocked TFTP (E18, E32), Secure Boot, or a link that was lost when iPXE started
 	CauseImageNotFinished  Cause = "image never finished"          // the download of kernel or initramfs started, but did not finish. The machine may have too little memory
 	CauseKernelNeverCameUp Cause = "kernel never came up"          // kernel and initramfs were sent, but the Talos API never responded at the node's address. The netmask or the route from this host can be wrong, or the schematic is missing the NIC firmware
 	CauseWrongMachine      Cause = "wrong machine"                 // the Talos API at the node's address belongs to another machine
@@ -42,7 +42,7 @@ const (
 	CauseSignedUnasked     Cause = "signed image never asked for"  // a `secureBoot` node was powered on, but its firmware never requested the signed image. It needs UEFI HTTP boot with IPv4, and the BMC may need `bmc.boot: pxe` or `virtual-media`
 	CauseSignedNeverCameUp Cause = "signed image never came up"    // the signed image was downloaded, but the Talos API never responded
 	CauseMachineConfig     Cause = "machine config"                // the goal needs a config and there is none, it cannot be read, or the node refuses it. The message has file and line, or the node's own error. Nothing was written, and the node waits in maintenance mode
-	CauseInstallDisk       Cause = "install disk"                  // the install disk matches no disk of the node, or several, or another disk contains an older Talos. Nothing was written, and the node waits in maintenance mode
+	CauseInstallDisk       Cause = "install disk"                  // the install disk matches no disk of the node, or several, or an active array or volume holds it, or another disk contains an older Talos. Nothing was written, and the node waits in maintenance mode
 	CauseTalos             Cause = "Talos API"                     // the node is in maintenance mode, and a call to it failed
 	CauseOverrideKept      Cause = "override kept"                 // the BMC still shows the network boot, although the node has booted and the override was removed. Nothing was written
 	CauseMaintenanceAgain  Cause = "maintenance again"             // the node accepted its machine config, and came back in maintenance mode without it

@@ -1,10 +1,12 @@
 package install
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -19,6 +21,13 @@ func (n *node) noteHardware(o talos.Observation) {
 // withDiskHint lets a failure of the install disk name the line that chose the disk, if the source of
 // the configs can tell it. It proposes one of the disks of a machine in maintenance, which may be nil.
 func (c *Controller) withDiskHint(n inventory.Node, disks []talos.Disk, f *Failure) *Failure {
+	if held, is := errors.AsType[*diskinfo.HeldError](f.Err); is {
+		f.Hint = "select another install disk, or destroy all data on these disks with `" + diskinfo.WipeCommand(n, held.Names, talos.WipeFast) + "`, and retry"
+		if disks == nil {
+			f.Hint += "; if Talos runs from them, first run `" + reinstallCommand(n, Request{Until: UntilMaintenance}) + "`"
+		}
+		return f
+	}
 	c.mu.Lock()
 	configs := c.diskOrigins
 	c.mu.Unlock()
@@ -44,10 +53,7 @@ func hardwareOf(o talos.Observation, known *store.Hardware) *store.Hardware {
 	h := &store.Hardware{Disks: []store.Disk{}, Cards: []store.Card{}}
 	for _, d := range o.Disks {
 		if !d.Virtual {
-			h.Disks = append(h.Disks, store.Disk{
-				Path: d.DevPath, Size: d.Size, Type: d.Type, Transport: d.Transport, Model: d.Model, Serial: d.Serial, WWID: d.WWID,
-				StablePath: stablePath(d, o.Disks), ReadOnly: d.ReadOnly || d.CDROM, System: d.System,
-			})
+			h.Disks = append(h.Disks, recordDisk(d, o.Disks))
 		}
 	}
 	for _, l := range o.Links {
@@ -64,19 +70,37 @@ func hardwareOf(o talos.Observation, known *store.Hardware) *store.Hardware {
 	return h
 }
 
-// stablePath returns a name that means only this disk, also after a boot and a wipe, or "". Two
-// paths to the same volume share their names below by-id.
-func stablePath(d talos.Disk, all []talos.Disk) string {
-	const byID = "/dev/disk/by-id/"
-	for _, prefix := range []string{byID + "wwn-", byID + "nvme-", byID + "ata-", byID + "scsi-", byID + "virtio-", byID + "mmc-", "/dev/disk/by-path/"} {
-		for _, name := range d.Symlinks {
-			shares := func(other talos.Disk) bool {
-				return other.DevPath != d.DevPath && slices.Contains(other.Symlinks, name)
-			}
-			if strings.HasPrefix(name, prefix) && !slices.ContainsFunc(all, shares) {
-				return name
-			}
-		}
+func recordDisk(d talos.Disk, all []talos.Disk) store.Disk {
+	attachment, _ := diskinfo.Classify(d)
+	disk := store.Disk{
+		Path: d.DevPath, Size: d.Size, Type: d.Type, Transport: d.Transport, Model: d.Model, Serial: d.Serial, WWID: d.WWID,
+		StablePath: diskinfo.StablePath(d, all), ReadOnly: d.ReadOnly || d.CDROM, System: d.System,
+		Attachment: string(attachment), Contents: diskinfo.Summarize(d),
 	}
-	return ""
+	if held := diskinfo.FindHolder(d, all, ""); held != nil && !d.System {
+		disk.WipeWith = strings.Join(held.Names, ",")
+	}
+	return disk
+}
+
+// judgeInstallDisk adds the install disk to the plan of a machine in maintenance, or holds it if that disk needs a wipe first.
+func (c *Controller) judgeInstallDisk(p PlanNode, disks []talos.Disk) PlanNode {
+	disk, err := p.config.SelectDisk(disks)
+	switch _, isHeld := errors.AsType[*diskinfo.HeldError](err); {
+	case isHeld:
+		return p.refuse(c.withDiskHint(p.node, disks, held(CauseInstallDisk, "%w", err)))
+	case err == nil:
+		p.InstallDisk = describeDisk(disk, disks)
+		if _, reason := diskinfo.Classify(disk); reason != "" && !disk.Virtual && slices.ContainsFunc(disks, isLocal) {
+			p.Warnings = append(p.Warnings, "its install disk "+disk.DevPath+" "+reason)
+		}
+	case len(disks) > 0:
+		p.Warnings = append(p.Warnings, "its install disk is uncertain, so the run will fail: "+c.withDiskHint(p.node, disks, failed(CauseInstallDisk, "%w", err)).Advice())
+	}
+	return p
+}
+
+func isLocal(d talos.Disk) bool {
+	attachment, _ := diskinfo.Classify(d)
+	return attachment == diskinfo.Local
 }

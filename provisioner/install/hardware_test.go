@@ -28,6 +28,9 @@ func TestHardwareHasPhysicalDevicesAndKeepsWhatCannotBeRead(t *testing.T) {
 		},
 		Cards: []store.Card{{Name: "eno1", Carrier: true}},
 	}
+	for i := range want.Disks {
+		want.Disks[i].Attachment = "unknown"
+	}
 	for name, got := range map[string]*store.Hardware{
 		"new":      hardwareOf(o, nil),
 		"changed":  hardwareOf(o, &store.Hardware{Disks: []store.Disk{{Path: "/dev/vda"}}}),

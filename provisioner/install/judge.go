@@ -207,10 +207,8 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 	if p = p.permitted(m, preflight.Configure, c.consentOf(p, request)); p.failure != nil {
 		return p
 	}
-	if disk, err := p.config.SelectDisk(m.Probe.Disks); err == nil {
-		p.InstallDisk = describeDisk(disk, m.Probe.Disks)
-	} else if len(m.Probe.Disks) > 0 {
-		p.Warnings = append(p.Warnings, "its install disk is uncertain, so the run will fail: "+c.withDiskHint(p.node, m.Probe.Disks, failed(CauseInstallDisk, "%w", err)).Advice())
+	if p = c.judgeInstallDisk(p, m.Probe.Disks); p.failure != nil {
+		return p
 	}
 	if disk := m.TalosDisk(); disk != "" {
 		reason += "; keeps Talos and the volumes on " + disk

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/blang/semver/v4"
@@ -58,10 +59,11 @@ func (c *Controller) findInstallDisk(ctx context.Context, config machineconfig.C
 	return nil, ""
 }
 
-// wiped returns the disks as they will be after the wipe, without a system.
+// wiped returns the disks as they will be after the wipe. Without a system, Talos activates nothing on them but arrays.
 func wiped(disks []talos.Disk) []talos.Disk {
-	for i := range disks {
+	for i, d := range disks {
 		disks[i].System = false
+		disks[i].Holders = slices.DeleteFunc(d.Holders, func(h talos.Holder) bool { return h.Kind != talos.RAIDArray })
 	}
 	return disks
 }

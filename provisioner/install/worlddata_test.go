@@ -50,7 +50,7 @@ func (m *machine) usage() (usage []talos.DiskUsage, data map[string]*dataDisk) {
 	}
 	data = map[string]*dataDisk{}
 	for i, d := range m.data {
-		u := talos.DiskUsage{Disk: talos.Disk{DevPath: fmt.Sprintf("/dev/sd%c", 'a'+i), Model: "Exos", Serial: d.serial, Size: 4e12}}
+		u := talos.DiskUsage{Disk: talos.Disk{DevPath: fmt.Sprintf("/dev/sd%c", 'a'+i), Model: "Exos", Transport: "sas", Serial: d.serial, Size: 4e12}}
 		if d.format != "" {
 			u.Signatures = []talos.Signature{{Device: u.Disk.DevPath, Format: d.format, UUID: d.uuid}}
 		}

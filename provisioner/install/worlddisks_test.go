@@ -93,9 +93,9 @@ func (w *world) wipe(m *machine, c circumstances, disks ...string) {
 }
 
 func (m *machine) disks() []talos.Disk {
-	disks := []talos.Disk{{DevPath: firstDisk, Type: "ssd", Size: 20 << 30}}
+	disks := []talos.Disk{{DevPath: firstDisk, Transport: "virtio", Type: "ssd", Size: 20 << 30}}
 	if m != nil && m.volumes != nil {
-		disks = append(disks, talos.Disk{DevPath: secondDisk, Type: "hdd", Size: 900 << 30})
+		disks = append(disks, talos.Disk{DevPath: secondDisk, Transport: "virtio", Type: "hdd", Size: 900 << 30})
 	}
 	return disks
 }

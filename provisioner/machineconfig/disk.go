@@ -13,6 +13,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
+	"cmp"
+
+	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -29,7 +32,7 @@ var ErrInstallDisk = errors.New("the install disk cannot be determined")
 // pkg/machinery/config/types/block/blockhelpers of Talos).
 //
 // If Talos is installed on a disk already, it stays there, whatever the config says
-// (siderolabs/talos#14228). Then another disk is refused.
+// (siderolabs/talos#14228). Then another disk is refused. So is a disk that an array or another device holds.
 //
 // For the array of a RAIDArrayConfig, the result has the Members that the array will have. Until the array exists,
 // its DevPath is its link.
@@ -39,13 +42,13 @@ func (c Config) SelectDisk(disks []talos.Disk) (talos.Disk, error) {
 		disks = a.withArray(disks)
 	}
 	disk, err := c.Install().selectDisk(disks)
-	switch other, held := arrayOf(disk, disks); {
+	switch held := diskinfo.FindHolder(disk, disks, disk.DevPath); {
 	case err != nil:
 		return disk, err
-	case held && slices.ContainsFunc(other.Symlinks, IsMirror): // a wipe of the system disk leaves the array
-		err = fmt.Errorf("%s matches %s, which is part of the array %s: fix it, or %s", c.Install().says(), disk.DevPath, other.DevPath, wipeArray(other))
 	case mirrored:
 		disk.Members, err = a.members(disk, disks)
+	case held != nil && (!disk.System || held.Holder.Kind == talos.RAIDArray): // no installer runs where Talos is already
+		err = fmt.Errorf("%s matches %s, which %w", c.Install().says(), disk.DevPath, held)
 	}
 	if err != nil {
 		return talos.Disk{}, fmt.Errorf("%w: %w", ErrInstallDisk, err)
@@ -107,7 +110,7 @@ var properties = []struct {
 // apart says how to select one of several disks, with a property that the others do not share. Two
 // paths to the same volume have the same serial and WWID (siderolabs/talos#14150).
 func (i Install) apart(found []talos.Disk) string {
-	one := found[max(0, slices.IndexFunc(found, canInstall))]
+	one := slices.MinFunc(found, func(a, b talos.Disk) int { return cmp.Compare(rateRisk(a), rateRisk(b)) })
 	for _, p := range properties {
 		value := p.of(one)
 		if value == "" || slices.ContainsFunc(found, func(d talos.Disk) bool { return d.DevPath != one.DevPath && p.of(d) == value }) {
@@ -119,6 +122,21 @@ func (i Install) apart(found []talos.Disk) string {
 		return fmt.Sprintf("for %s add %s: %s", one.DevPath, p.key, value)
 	}
 	return "no property distinguishes them, so set a path in machine.install.disk"
+}
+
+// rateRisk is lowest for the disk on which an installation destroys least.
+func rateRisk(d talos.Disk) int {
+	switch attachment, _ := diskinfo.Classify(d); {
+	case !canInstall(d):
+		return 4
+	case d.System:
+		return 0
+	case attachment != diskinfo.Local:
+		return 3
+	case diskinfo.Summarize(d) != "":
+		return 2
+	}
+	return 1
 }
 
 // canInstall has Talos' conditions for a disk of machine.install.

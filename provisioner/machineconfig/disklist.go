@@ -8,6 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -34,10 +35,15 @@ func list(disks, matching []talos.Disk) string {
 
 func note(d talos.Disk) string {
 	var notes []string
+	attachment, _ := diskinfo.Classify(d)
+	contents := diskinfo.Summarize(d)
 	for _, n := range []struct {
 		holds bool
 		text  string
-	}{{d.CDROM, "CD-ROM"}, {d.ReadOnly, "read-only"}, {d.Virtual, "not a local disk"}, {d.System, "Talos was installed here"}} {
+	}{
+		{d.CDROM, "CD-ROM"}, {d.ReadOnly, "read-only"}, {d.Virtual || attachment == diskinfo.Remote, "not a local disk"},
+		{d.System, "Talos was installed here"}, {contents != "", "has " + orDash(contents)},
+	} {
 		if n.holds {
 			notes = append(notes, n.text)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -89,9 +90,9 @@ func (a array) members(device talos.Disk, disks []talos.Disk) (paths []string, e
 	if err != nil {
 		return nil, err
 	}
-	disks = slices.DeleteFunc(slices.Clone(disks), func(d talos.Disk) bool { return d.DevPath == device.DevPath })
+	others := slices.DeleteFunc(slices.Clone(disks), func(d talos.Disk) bool { return d.DevPath == device.DevPath })
 	var found []talos.Disk
-	for _, d := range disks {
+	for _, d := range others {
 		match, err := evaluate(expression, d)
 		if err != nil {
 			return nil, fmt.Errorf("%s cannot be evaluated for %s: %w", a.says(), d.DevPath, err)
@@ -100,34 +101,37 @@ func (a array) members(device talos.Disk, disks []talos.Disk) (paths []string, e
 			found, paths = append(found, d), append(paths, d.DevPath)
 		}
 	}
-	if why := a.refuses(device, found, disks); why != "" {
-		return nil, fmt.Errorf("%s %s; the disks are (* marks a match)\n%s", a.says(), why, list(disks, found))
+	if err := a.checkMembers(device, found, disks); err != nil {
+		return nil, fmt.Errorf("%s %w; the disks are (* marks a match)\n%s", a.says(), err, list(others, found))
 	}
 	return paths, nil
 }
 
-// refuses says why the disks that were found must not become the array, or returns "".
-func (a array) refuses(device talos.Disk, found, others []talos.Disk) string {
+// checkMembers says why the disks that were found must not become the array.
+func (a array) checkMembers(device talos.Disk, found, all []talos.Disk) error {
 	for _, d := range found {
 		if !canInstall(d) {
-			return "matches " + d.DevPath + ", which cannot be part of a mirror: fix it"
+			return fmt.Errorf("matches %s, which cannot be part of a mirror: fix it", d.DevPath)
 		}
-		if other, held := arrayOf(d, others); held {
-			return fmt.Sprintf("matches %s, which is part of the array %s: fix it, or %s", d.DevPath, other.DevPath, wipeArray(other))
+		if held := diskinfo.FindHolder(d, all, device.DevPath); held != nil {
+			return fmt.Errorf("matches %s, which %w", d.DevPath, held)
+		}
+		if paths := diskinfo.OtherPaths(d, found); len(paths) > 0 {
+			return fmt.Errorf("matches %s and %s, which have one WWID, and so may be one drive: fix it", d.DevPath, paths[0].DevPath)
 		}
 	}
 	for _, path := range device.Members {
 		if !slices.ContainsFunc(found, func(d talos.Disk) bool { return d.DevPath == path }) {
-			return fmt.Sprintf("does not match %s, which is already part of the array: fix it, or %s", path, wipeArray(device))
+			return fmt.Errorf("does not match %s, which %w", path, diskinfo.FindHolder(talos.Disk{DevPath: path}, all, ""))
 		}
 	}
 	switch {
 	case len(found) < 2:
-		return fmt.Sprintf("matches %d of the node's disks, and a mirror needs two: fix it", len(found))
+		return fmt.Errorf("matches %d of the node's disks, and a mirror needs two: fix it", len(found))
 	case len(found) > 2 && slices.ContainsFunc(found, func(d talos.Disk) bool { return !a.names(d) }):
-		return fmt.Sprintf("matches %d of the node's disks, and Talos would overwrite them all: select two, or identify each by its serial or WWID", len(found))
+		return fmt.Errorf("matches %d of the node's disks, and Talos would overwrite them all: select two, or identify each by its serial or WWID", len(found))
 	}
-	return ""
+	return nil
 }
 
 // names reports whether the selector has a value that only this disk has.
@@ -135,19 +139,6 @@ func (a array) names(d talos.Disk) bool {
 	return slices.ContainsFunc(append([]string{d.Serial, d.WWID}, d.Symlinks...), func(value string) bool {
 		return value != "" && (strings.Contains(a.match, `"`+value+`"`) || strings.Contains(a.match, `'`+value+`'`))
 	})
-}
-
-// arrayOf returns the array that a disk is a part of.
-func arrayOf(d talos.Disk, disks []talos.Disk) (talos.Disk, bool) {
-	i := slices.IndexFunc(disks, func(other talos.Disk) bool { return slices.Contains(other.Members, d.DevPath) })
-	if i < 0 {
-		return talos.Disk{}, false
-	}
-	return disks[i], true
-}
-
-func wipeArray(d talos.Disk) string {
-	return "remove the array in maintenance mode, with `talosctl wipe md --insecure " + d.DevPath + "`"
 }
 
 // mirrorDisks warns of what SelectDisk would refuse, and of an array that no firmware boots.

@@ -62,3 +62,18 @@ func TestValidationWarnsOfAMirrorThatCannotWork(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAmbiguousSelectorIsNarrowedToTheEmptyDisk(t *testing.T) {
+	t.Parallel()
+	config, err := machineconfig.Parse([]byte("version: v1alpha1\nmachine: {type: worker, install: {diskSelector: {type: ssd}}}\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = config.SelectDisk([]talos.Disk{
+		{DevPath: "/dev/nvme0n1", Transport: "nvme", Serial: "USED", Signatures: []talos.Signature{{Format: "bluestore"}}},
+		{DevPath: "/dev/sda", Transport: "sata", Serial: "EMPTY"},
+	})
+	if err == nil || !strings.Contains(err.Error(), "serial: EMPTY") || !strings.Contains(err.Error(), "bluestore") {
+		t.Error(err)
+	}
+}

@@ -26,6 +26,12 @@ type Disk struct {
 	ReadOnly bool `json:"readOnly,omitempty"`
 	// System means that Talos was installed on the disk before.
 	System bool `json:"system,omitempty"`
+	// Attachment is local, remote or unknown. Records of earlier releases have none.
+	Attachment string `json:"attachment,omitempty"`
+	// Contents says what Talos has found on it.
+	Contents string `json:"contents,omitempty"`
+	// WipeWith is set if an array or another device holds it. It names all their disks, as a value of `wipe --disk`.
+	WipeWith string `json:"wipeWith,omitempty"`
 }
 
 // Card is a physical network port of a machine.

@@ -18,6 +18,8 @@ type DataDisk struct {
 	Serial  string `json:"serial,omitempty"`
 	WWID    string `json:"wwid,omitempty"`
 	BusPath string `json:"busPath,omitempty"`
+	// ID is a value of `wipe --disk` that fitted only this disk of the node. Records of earlier releases have none.
+	ID string `json:"id,omitempty"`
 	// Size is in bytes.
 	Size uint64 `json:"size"`
 	// Contents are its partitions, signatures and active LVM volumes or arrays.
@@ -32,6 +34,9 @@ func (d DataDisk) Name() string {
 		id = "serial " + d.Serial
 	case d.WWID != "":
 		id = "WWID " + d.WWID
+	}
+	if !slices.Contains([]string{"", cmp.Or(d.Serial, d.WWID), d.Path}, d.ID) {
+		id += ", " + d.ID
 	}
 	return fmt.Sprintf("%s (%s, %s)", d.Path, strings.TrimPrefix(d.Model+", "+humanize.Bytes(d.Size), ", "), id)
 }
@@ -51,13 +56,34 @@ func (d DataDisk) Is(other DataDisk) bool {
 // DataWipe is the wipe of a node's data disks, as the plan of its reinstallation has shown it.
 type DataWipe struct {
 	// Method is fast or zeroes.
-	Method string     `json:"method"`
-	Disks  []DataDisk `json:"disks"`
+	Method  string        `json:"method"`
+	Disks   []DataDisk    `json:"disks"`
+	Skipped []SkippedDisk `json:"skipped,omitempty"`
+}
+
+// SkippedDisk is a disk that a wipe of all data disks leaves out.
+type SkippedDisk struct {
+	Node string   `json:"node"`
+	Disk DataDisk `json:"disk"`
+	// Reason completes a sentence about the disk.
+	Reason string `json:"reason"`
+	// Command wipes it while Talos runs on the machine. It is missing if no command does.
+	Command string `json:"command,omitempty"`
+}
+
+// String names the disk, the reason and the command.
+func (s SkippedDisk) String() string {
+	text := s.Disk.Name() + " is NOT wiped: it " + s.Reason
+	if s.Command != "" {
+		text += "; while Talos runs, `" + s.Command + "` wipes it"
+	}
+	return text
 }
 
 // WipedDisks are the data disks that a job has wiped, or begun to wipe.
 type WipedDisks struct {
-	Disks []WipedDisk `json:"disks"`
+	Disks   []WipedDisk   `json:"disks"`
+	Skipped []SkippedDisk `json:"skipped,omitempty"`
 }
 
 // WipedDisk is the record of one wipe.
@@ -74,6 +100,28 @@ type WipedDisk struct {
 
 // NoteWiped adds disks to a job in the history, or updates them. A job that no daemon has started has no entry there.
 func (s *Store) NoteWiped(cluster, run string, disks []WipedDisk) error {
+	return s.updateWiped(cluster, run, func(wiped *WipedDisks) {
+		for _, next := range disks {
+			if i := slices.IndexFunc(wiped.Disks, func(w WipedDisk) bool {
+				return w.Node == next.Node && w.Disk.Is(next.Disk) && w.Disk.ID == next.Disk.ID
+			}); i >= 0 {
+				wiped.Disks[i] = next
+			} else {
+				wiped.Disks = append(wiped.Disks, next)
+			}
+		}
+	})
+}
+
+// NoteSkipped replaces the disks of a node that a job in the history has left out.
+func (s *Store) NoteSkipped(cluster, run, node string, disks []SkippedDisk) error {
+	return s.updateWiped(cluster, run, func(wiped *WipedDisks) {
+		others := slices.DeleteFunc(wiped.Skipped, func(d SkippedDisk) bool { return d.Node == node })
+		wiped.Skipped = slices.Concat(others, disks)
+	})
+}
+
+func (s *Store) updateWiped(cluster, run string, change func(*WipedDisks)) error {
 	err := s.db.update(func(tx writer) error {
 		var all []Past
 		_, err := getJSON(tx, bucketHistory, []byte(cluster), &all)
@@ -81,14 +129,8 @@ func (s *Store) NoteWiped(cluster, run string, disks []WipedDisk) error {
 		if err != nil || at < 0 {
 			return err
 		}
-		wiped := cmp.Or(all[at].Wiped, &WipedDisks{})
-		for _, next := range disks {
-			if i := slices.IndexFunc(wiped.Disks, func(w WipedDisk) bool { return w.Node == next.Node && w.Disk.Is(next.Disk) }); i >= 0 {
-				wiped.Disks[i] = next
-			} else {
-				wiped.Disks = append(wiped.Disks, next)
-			}
-		}
+		wiped := cmp.Or(all[at].Wiped, &WipedDisks{Disks: []WipedDisk{}})
+		change(wiped)
 		all[at].Wiped = wiped
 		return putHistory(tx, cluster, all)
 	})

@@ -47,16 +47,19 @@ func readStack(ctx context.Context, c *session, host string) (*blockStack, error
 		s.link(device, r.TypedSpec().Parent)
 	}
 	for r := range devices.All() {
-		device, spec := "/dev/"+r.Metadata().ID(), r.TypedSpec()
-		s.devices[device] = spec
+		s.devices["/dev/"+r.Metadata().ID()] = r.TypedSpec()
+	}
+	for device, spec := range s.devices {
+		// The paths of a multipath NVMe namespace may be secondaries, but Linux hides their devices.
+		secondaries := slices.DeleteFunc(slices.Clone(spec.Secondaries), func(name string) bool { return s.devices["/dev/"+name] == nil })
 		s.link(device, spec.Parent)
-		s.link(device, spec.Secondaries...)
+		s.link(device, secondaries...)
 		switch {
-		case len(spec.Secondaries) == 0:
+		case len(secondaries) == 0:
 		case IsArray(device):
-			s.holders[device] = Holder{Kind: RAIDArray, Device: device, Name: r.Metadata().ID()}
-		case isVirtual(device): // the paths of a multipath NVMe namespace are secondaries too
-			s.holders[device] = Holder{Kind: MappedDevice, Device: device, Name: r.Metadata().ID()}
+			s.holders[device] = Holder{Kind: RAIDArray, Device: device, Name: path.Base(device)}
+		default:
+			s.holders[device] = Holder{Kind: MappedDevice, Device: device, Name: path.Base(device)}
 		}
 	}
 	return s, nil
@@ -64,7 +67,7 @@ func readStack(ctx context.Context, c *session, host string) (*blockStack, error
 
 func (s *blockStack) link(device string, names ...string) {
 	for _, name := range names {
-		if name != "" && (isVirtual(device) || s.parentOf(device) == "/dev/"+name) {
+		if name != "" {
 			s.below[device] = append(s.below[device], "/dev/"+name)
 		}
 	}
@@ -138,17 +141,20 @@ func (s *blockStack) holdersOn(disk string) (found []Holder) {
 
 // nameHolders finds the logical volumes among the mapped devices, and ties each to all disks of its group. Before 1.14,
 // Talos does not report a physical volume without an active extent as a member.
-func (s *blockStack) nameHolders(ctx context.Context, c *session, host string, maintenance bool) error {
+func (s *blockStack) nameHolders(ctx context.Context, c *session, host string, readsFiles bool) error {
+	if len(s.holders) == 0 {
+		return nil
+	}
 	links, err := listIfKnown[*block.Symlink](ctx, c, host, "the links to the disks")
 	if err != nil {
 		return err
 	}
 	for _, device := range slices.Sorted(maps.Keys(s.holders)) {
-		if IsArray(device) {
+		if !strings.HasPrefix(device, "/dev/dm-") {
 			continue
 		}
 		name, uuid := linked(links, device, "dm-name-"), linked(links, device, "dm-uuid-")
-		if uuid == "" && !maintenance { // Read needs the role os:admin
+		if uuid == "" && readsFiles {
 			if name, uuid, err = readMapping(ctx, c, device); err != nil {
 				return callError(ctx, "identifying "+device, host, err)
 			}

@@ -33,7 +33,7 @@ type HolderKind string
 const (
 	LogicalVolume HolderKind = "LVM volume"
 	RAIDArray     HolderKind = "RAID array"
-	// MappedDevice is any other target of the device mapper, such as dm-crypt or multipath.
+	// MappedDevice is any other device on top of a disk, such as dm-crypt, multipath, DRBD or bcache.
 	MappedDevice HolderKind = "mapped device"
 )
 
@@ -49,7 +49,7 @@ type Holder struct {
 // Releasable reports whether a version of Talos can remove the holder without a reboot. LVMService and MDService exist since 1.14.
 func (h Holder) Releasable(version string) bool {
 	minor, known := minorOf(version)
-	return known && minor >= 14 && h.Kind != MappedDevice
+	return known && minor >= 14 && (h.Kind == LogicalVolume || h.Kind == RAIDArray)
 }
 
 // WipeMethod is how a disk is wiped.

@@ -37,6 +37,11 @@ type Disk struct {
 	Symlinks []string
 	// Members are the device paths of the disks of a software RAID.
 	Members []string
+	// Signatures and Holders are what is on it and what keeps it busy, as in DiskUsage.
+	Signatures []Signature
+	Holders    []Holder
+	// Controller is the sysfs link from the NVMe subsystem of a multipath namespace to a controller. Only Admin.DiskUsage reads it.
+	Controller string
 }
 
 // ID identifies a disk, because Linux may give it another name at each boot. It consists of model,
@@ -77,9 +82,42 @@ func (a Admin) Disks(ctx context.Context, host string) ([]Disk, error) {
 	return disks, err
 }
 
-// readDisks combines the two APIs of Talos: the resource block.Disk, which is complete since 1.10,
-// and the older StorageService, which is the only one with a type.
+// readDisks returns the disks with what is on them, as far as the node's version reports that.
 func readDisks(ctx context.Context, c *session, host string) ([]Disk, error) {
+	disks, err := listDisks(ctx, c, host)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := examineDisks(ctx, c, host, disks, false); err != nil && unlessAbsent("the block devices", err) != nil {
+		return nil, err
+	}
+	return disks, nil
+}
+
+// examineDisks adds to each disk what is on it. Only the role os:admin may read the node's files, which tell more.
+func examineDisks(ctx context.Context, c *session, host string, disks []Disk, readsFiles bool) (*blockStack, error) {
+	stack, err := readStack(ctx, c, host)
+	if err != nil {
+		return nil, err
+	}
+	if err := stack.nameHolders(ctx, c, host, readsFiles); err != nil {
+		return nil, err
+	}
+	if readsFiles {
+		if err := errors.Join(stack.addImportedPools(ctx, c), stack.findControllers(ctx, c, disks)); err != nil {
+			return nil, callError(ctx, "examining the disks", host, err)
+		}
+	}
+	for i, d := range disks {
+		disks[i].Signatures = stack.signaturesOn(d.DevPath)
+		disks[i].Holders = stack.holdersOn(d.DevPath)
+	}
+	return stack, nil
+}
+
+// listDisks combines the two APIs of Talos: the resource block.Disk, which is complete since 1.10,
+// and the older StorageService, which is the only one with a type.
+func listDisks(ctx context.Context, c *session, host string) ([]Disk, error) {
 	disks := map[string]Disk{}
 	resourceErr := diskResources(ctx, c, disks)
 	serviceErr := diskService(ctx, c, disks)
@@ -114,7 +152,7 @@ func diskResources(ctx context.Context, c *session, disks map[string]Disk) error
 			path = "/dev/" + r.Metadata().ID() // older versions do not have this field
 		}
 		disks[path] = Disk{
-			DevPath: path, Virtual: isVirtual(path), Model: spec.Model, Serial: spec.Serial, WWID: spec.WWID, UUID: spec.UUID,
+			DevPath: path, Virtual: isVirtual(spec.BusPath), Model: spec.Model, Serial: spec.Serial, WWID: spec.WWID, UUID: spec.UUID,
 			BusPath: spec.BusPath, Modalias: spec.Modalias, SubSystem: spec.SubSystem,
 			Transport: spec.Transport, Size: spec.Size, Rotational: spec.Rotational,
 			ReadOnly: spec.Readonly, CDROM: spec.CDROM, Symlinks: spec.Symlinks, Members: membersOf(path, spec.SecondaryDisks),
@@ -136,11 +174,8 @@ func membersOf(path string, secondaries []string) (members []string) {
 // IsArray reports whether a device path is that of a software RAID.
 func IsArray(path string) bool { return strings.HasPrefix(path, "/dev/md") }
 
-// isVirtual recognises block devices that are not physical disks.
-func isVirtual(path string) bool {
-	return slices.ContainsFunc([]string{"/dev/loop", "/dev/dm-", "/dev/ram", "/dev/zram", "/dev/md"},
-		func(prefix string) bool { return strings.HasPrefix(path, prefix) })
-}
+// isVirtual reports whether Linux has no hardware for a block device, as for loop devices, arrays, DRBD and zvols.
+func isVirtual(busPath string) bool { return strings.TrimSuffix(busPath, "/") == "/virtual" }
 
 // diskTypes converts the types of the StorageService to those of a disk selector.
 var diskTypes = map[storage.Disk_DiskType]string{
@@ -154,7 +189,7 @@ func diskService(ctx context.Context, c *session, disks map[string]Disk) error {
 	}
 	for _, message := range answer.GetMessages() {
 		for _, s := range message.GetDisks() {
-			if isVirtual(s.GetDeviceName()) {
+			if isVirtual(s.GetBusPath()) {
 				continue
 			}
 			d := disks[s.GetDeviceName()]

@@ -46,7 +46,7 @@ func TestDisksOfEachVersion(t *testing.T) {
 		"1.9: the service knows more": {
 			service: disks{list: []*storage.Disk{
 				serviceNVMe,
-				{DeviceName: "/dev/loop0", Size: 1},
+				{DeviceName: "/dev/loop0", BusPath: "/virtual", Size: 1},
 				{DeviceName: "/dev/sda", Size: 4e12, Type: storage.Disk_HDD, SystemDisk: true, Serial: "H1", Modalias: "scsi:t-0x00", BusPath: "/ata1"},
 				{DeviceName: "/dev/sr0", Type: storage.Disk_CD, Readonly: true},
 			}},
@@ -57,11 +57,11 @@ func TestDisksOfEachVersion(t *testing.T) {
 			},
 		},
 		"1.10 and later: both are joined": {
-			resources: []resource.Resource{diskResource("nvme0n1", nvme), diskResource("loop0", block.DiskSpec{DevPath: "/dev/loop0"}), systemDisk,
+			resources: []resource.Resource{diskResource("nvme0n1", nvme), diskResource("loop0", block.DiskSpec{DevPath: "/dev/loop0", BusPath: "/virtual"}), systemDisk,
 				diskResource("sda", block.DiskSpec{DevPath: "/dev/sda", Rotational: true, Transport: "sata"})},
 			service: disks{list: []*storage.Disk{serviceNVMe}},
 			want: []talos.Disk{
-				{DevPath: "/dev/loop0", Type: "ssd", Virtual: true},
+				{DevPath: "/dev/loop0", BusPath: "/virtual", Type: "ssd", Virtual: true},
 				{DevPath: "/dev/nvme0n1", Size: 960e9, Model: "KXG6", Serial: "N1", WWID: "eui.1", UUID: "u-1", BusPath: "/pci0/nvme", SubSystem: "/sys/class/block", Transport: "nvme", Type: "nvme", Symlinks: []string{"/dev/disk/by-id/nvme-KXG6"}},
 				{DevPath: "/dev/sda", Rotational: true, Transport: "sata", Type: "hdd", System: true},
 			},
@@ -79,6 +79,9 @@ func TestDisksOfEachVersion(t *testing.T) {
 			got, err := talos.Prober{Port: f.start(t)}.Disks(t.Context(), "127.0.0.1")
 			if err != nil {
 				t.Fatal(err)
+			}
+			for i, d := range tt.want { // nothing has probed them
+				tt.want[i].Signatures = []talos.Signature{{Device: d.DevPath}}
 			}
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("disks (-want +got):\n%s", diff)

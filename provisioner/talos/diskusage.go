@@ -54,15 +54,12 @@ func (u uses) of(devices []string) (names []string) {
 func readUsage(ctx context.Context, c *session, host string, maintenance bool) ([]DiskUsage, *blockStack, error) {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
-	disks, err := readDisks(ctx, c, host)
+	disks, err := listDisks(ctx, c, host)
 	if err != nil {
 		return nil, nil, err
 	}
-	stack, err := readStack(ctx, c, host)
+	stack, err := examineDisks(ctx, c, host, disks, !maintenance)
 	if err != nil {
-		return nil, nil, err
-	}
-	if err := stack.nameHolders(ctx, c, host, maintenance); err != nil {
 		return nil, nil, err
 	}
 	volumes, err := readClaims(ctx, c, host, stack)
@@ -80,7 +77,7 @@ func readUsage(ctx context.Context, c *session, host string, maintenance bool) (
 	for i, d := range disks {
 		devices := stack.on(d.DevPath)
 		usage[i] = DiskUsage{
-			Disk: d, Signatures: stack.signaturesOn(d.DevPath), Holders: stack.holdersOn(d.DevPath),
+			Disk: d, Signatures: d.Signatures, Holders: d.Holders,
 			Volumes: volumes.of(devices), Mounts: mounts.of(devices), Processes: processes.of(devices),
 		}
 	}

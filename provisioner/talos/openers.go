@@ -44,6 +44,11 @@ func readOpeners(ctx context.Context, c *session, host string, stack *blockStack
 	if err := s.scanLoops(ctx); err != nil {
 		return nil, nil, callError(ctx, "reading the loop devices", host, err)
 	}
+	for device, h := range stack.holders {
+		if h.Kind == zfsPool {
+			s.processes.add(device, "the imported ZFS pool "+h.Name)
+		}
+	}
 	return s.mounts, s.processes, nil
 }
 
@@ -104,9 +109,9 @@ func (s *procScan) locked(do func()) {
 	do()
 }
 
-// links returns the targets of the links in a folder by their names, without those that have gone meanwhile.
-func (s *procScan) links(ctx context.Context, folder string) (map[string]string, error) {
-	files, err := receiveAll(s.c.MachineClient.List(ctx, &machine.ListRequest{Root: folder}))
+// readSymlinks returns the targets of the links in a folder by their names, without those that have gone meanwhile.
+func readSymlinks(ctx context.Context, c *session, folder string) (map[string]string, error) {
+	files, err := receiveAll(c.MachineClient.List(ctx, &machine.ListRequest{Root: folder}))
 	targets := map[string]string{}
 	for _, f := range files {
 		if failure := errors.New(f.GetError()); f.GetError() != "" && !isMissingFile(failure) {
@@ -118,7 +123,7 @@ func (s *procScan) links(ctx context.Context, folder string) (map[string]string,
 }
 
 func (s *procScan) scanFiles(ctx context.Context, p *machine.ProcessInfo) error {
-	files, err := s.links(ctx, fmt.Sprintf("/proc/%d/fd", p.GetPid()))
+	files, err := readSymlinks(ctx, s.c, fmt.Sprintf("/proc/%d/fd", p.GetPid()))
 	s.locked(func() {
 		for _, file := range files {
 			if device := s.deviceAt(file); device != "" {
@@ -140,7 +145,7 @@ func (s *procScan) deviceAt(file string) string {
 // scanMounts always reads the first process of a namespace, because a later one in a chroot sees only some of its mounts.
 // It marks a namespace only after it has read it, because the process may exit before.
 func (s *procScan) scanMounts(ctx context.Context, pid int32) error {
-	namespaces, err := s.links(ctx, fmt.Sprintf("/proc/%d/ns", pid))
+	namespaces, err := readSymlinks(ctx, s.c, fmt.Sprintf("/proc/%d/ns", pid))
 	namespace, known := namespaces["mnt"], false
 	s.locked(func() { known = s.namespaces[namespace] != 0 && s.namespaces[namespace] < pid })
 	if err != nil || known {

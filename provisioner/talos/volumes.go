@@ -154,7 +154,7 @@ func discovered(found []*block.DiscoveredVolume) map[string]Volume {
 	for _, r := range found {
 		spec := r.TypedSpec()
 		// What is in a mapped device, such as an encrypted partition, is listed by the device below it.
-		if spec.ParentDevPath == "" && (slices.Contains([]string{"", "gpt", "iso9660"}, spec.Name) || isVirtual(spec.DevPath)) {
+		if spec.ParentDevPath == "" && (slices.Contains([]string{"", "gpt", "iso9660"}, spec.Name) || strings.HasPrefix(spec.DevicePath, "/sys/devices/virtual/block/")) {
 			continue
 		}
 		v := Volume{Disk: cmp.Or(spec.ParentDevPath, spec.DevPath), Device: spec.DevPath, UUID: cmp.Or(spec.PartitionUUID, spec.UUID), Size: spec.Size}

@@ -216,6 +216,9 @@ func TestVolumesAreToldApartByTheirOwners(t *testing.T) {
 	found := func(id, parent, label, format string) resource.Resource {
 		r := block.NewDiscoveredVolume(block.NamespaceName, id)
 		*r.TypedSpec() = block.DiscoveredVolumeSpec{DevPath: "/dev/" + id, ParentDevPath: parent, PartitionLabel: label, Name: format}
+		if id == "dm-0" {
+			r.TypedSpec().DevicePath = "/sys/devices/virtual/block/dm-0"
+		}
 		return r
 	}
 	used := func(id, location string, kind block.VolumeType) resource.Resource {

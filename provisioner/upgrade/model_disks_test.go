@@ -24,7 +24,7 @@ type shelf struct {
 }
 
 func dataDisk(path, serial string, formats ...string) talos.DiskUsage {
-	u := talos.DiskUsage{Disk: talos.Disk{DevPath: path, Serial: serial, Model: "ST4000", Size: 4e12}}
+	u := talos.DiskUsage{Disk: talos.Disk{DevPath: path, Serial: serial, Model: "ST4000", Transport: "sas", Size: 4e12}}
 	for _, format := range formats {
 		u.Signatures = append(u.Signatures, talos.Signature{Device: path, Format: format, UUID: "uuid-" + serial})
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -26,8 +27,10 @@ func (d NodeDetail) HardwareTables() []Table {
 	return []Table{diskTable(d.Record), cardTable(d.Record)}
 }
 
+var attachmentNotes = map[diskinfo.Attachment]string{diskinfo.Remote: "remote", diskinfo.Unknown: "wiped only by name"}
+
 func diskTable(n *store.Node) Table {
-	t := Table{Title: "Disks", Heading: []string{"Disk", "Size", "Type", "Bus", "Model", "Serial", "Stable path", "Note"}}
+	t := Table{Title: "Disks", Heading: []string{"Disk", "Size", "Type", "Bus", "Model", "Serial", "Stable path", "Found before install", "Note"}}
 	for _, d := range n.Hardware.Disks {
 		var notes []string
 		if d.Path == n.InstallDisk {
@@ -39,7 +42,10 @@ func diskTable(n *store.Node) Table {
 		if d.ReadOnly {
 			notes = append(notes, "read-only")
 		}
-		t.Rows = append(t.Rows, []string{d.Path, humanize.Bytes(d.Size), d.Type, d.Transport, d.Model, d.Serial, d.StablePath, strings.Join(notes, ", ")})
+		if note := attachmentNotes[diskinfo.Attachment(d.Attachment)]; note != "" {
+			notes = append(notes, note)
+		}
+		t.Rows = append(t.Rows, []string{d.Path, humanize.Bytes(d.Size), d.Type, d.Transport, d.Model, d.Serial, d.StablePath, d.Contents, strings.Join(notes, ", ")})
 	}
 	return t
 }

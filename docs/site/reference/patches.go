@@ -58,9 +58,9 @@ Before a node gets its config, the selector is checked against its disks:
 
 - It must match exactly two disks, unless it lists each disk by serial or WWID.
 - It may only use ´disk´, and must not match partitions, which have an empty ´disk´.
-- Talos does not add partitioned disks to an array. Wipe them with ´talosctl wipe disk´.
+- Talos does not add partitioned disks to an array. Wipe them with ´provision wipe´.
 
-A reinstall wipes the array's contents, keeps the array, and lists its member disks. ´talosctl wipe md´ removes an array in maintenance mode.`},
+A reinstall wipes the array's contents, keeps the array, and lists its member disks. In maintenance mode, ´provision wipe´ with all members removes the array.`},
 }
 
 // patchRecipes returns the page with everyday patches in both forms.

@@ -17,6 +17,7 @@ import (
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 func TestTheEmulatorKeepsTheContractOfTalos(t *testing.T) {
@@ -72,6 +73,25 @@ func runMachine(t *testing.T, version string) {
 			bootFromNetwork(t, m, version, args)
 		},
 	})
+}
+
+func TestTheEmulatorReportsUsedDisksAsTalosDoes(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	f := startReady(t, fleet.Config{Dir: dir, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}, TalosVersion: current, Adjust: func(m *fleet.Machine) {
+		m.AddArray("rescue:0", "/dev/vdb", "/dev/vdc")
+		m.Devices[1].Size, m.Devices[2].Size = contract.MemberSize, contract.MemberSize
+		m.Devices = append(m.Devices, fleet.MultipathNVMe(0, "NVMe", "NVME-1", "1", contract.NVMeSize), fleet.USBDisk("sda", "Stick", contract.USBSize))
+	}})
+	access, err := talos.LoadAccess(filepath.Join(dir, "configs", "prod", "talosconfig"), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	usage, err := talos.Admin{Access: access}.DiskUsage(t.Context(), f.Machines()[0].IP.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	contract.CheckUsedDisks(t, usage, true)
 }
 
 // bootFromNetwork stands in for the firmware and the boot services, until the test ends.

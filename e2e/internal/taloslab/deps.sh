@@ -29,7 +29,7 @@ BROKEN_TALOS=v1.13.11
 # Talos 1.13 and 1.14 are written for this kernel series, and for a newer udev and xfsprogs than Debian 12 has.
 KERNEL=6.18
 SUITE=trixie
-PACKAGES=(systemd-boot-efi udev kmod xfsprogs lvm2 libc6 libacl1 libaio1t64 libaudit1 libblkid1 libbsd0 libcap-ng0 libcap2 libcrypt1
+PACKAGES=(systemd-boot-efi udev kmod xfsprogs lvm2 mdadm libc6 libacl1 libaio1t64 libaudit1 libblkid1 libbsd0 libcap-ng0 libcap2 libcrypt1
 	libdevmapper-event1.02.1 libdevmapper1.02.1 libedit2 libinih1 libkmod2 liblzma5 libmd0 libmount1 libpam0g libpcre2-8-0 libseccomp2
 	libselinux1 libssl3t64 libsystemd-shared libsystemd0 libtinfo6 libudev1 liburcu8t64 libuuid1 libzstd1 zlib1g)
 
@@ -112,7 +112,7 @@ unpack() {
 	elsewhere $SUITE amd64 || { say "no Debian archive found in the apt sources of this machine"; exit 1; }
 	sed -i "p; s/ $SUITE / $SUITE-backports /" "$work/list"
 	apt_elsewhere apt-get update
-	kernel=$(apt_elsewhere apt-cache search --names-only "^linux-image-$KERNEL\..*-cloud-amd64$" | cut -d ' ' -f 1 | sort -V | tail -n 1)
+	kernel=$(apt_elsewhere apt-cache search --names-only "^linux-image-$KERNEL\.[^-]*-amd64$" | cut -d ' ' -f 1 | sort -V | tail -n 1)
 	[ -n "$kernel" ] || { say "$SUITE-backports no longer has Linux $KERNEL: raise KERNEL in e2e/internal/taloslab/deps.sh"; exit 1; }
 	say "downloading $kernel, and udev, xfsprogs and systemd-boot of $SUITE"
 	(cd "$work" && apt_elsewhere apt-get download "$kernel" "${PACKAGES[@]}" >&2)
@@ -128,7 +128,7 @@ debian() {
 	mkdir -p "$root"/usr/{bin,lib64,lib/udev/rules.d,share/xfsprogs/mkfs} "$root/$libraries"
 
 	# udev opens libkmod at run time.
-	for program in usr/bin/{udevadm,kmod} usr/sbin/{mkfs.xfs,xfs_growfs,xfs_repair,lvm} $libraries/libkmod.so.2; do
+	for program in usr/bin/{udevadm,kmod} usr/sbin/{mkfs.xfs,xfs_growfs,xfs_repair,lvm,mdadm} $libraries/libkmod.so.2; do
 		install "$all/$program" "$root/$(dirname "${program/sbin/bin}")/"
 		"$all/$libraries/ld-linux-x86-64.so.2" --inhibit-cache --library-path "$all/$libraries:$all/$libraries/systemd" --list "$all/$program" |
 			awk '$1 ~ /^lib/ { print $3 }' | xargs install -t "$root/$libraries"
@@ -139,10 +139,16 @@ debian() {
 	for rule in 50-udev-default 60-block 60-persistent-storage 75-net-description 80-drivers 80-net-setup-link; do
 		cp "$all/usr/lib/udev/rules.d/$rule.rules" "$root/usr/lib/udev/rules.d/"
 	done
+	# Talos 1.14 assembles arrays with these rules.
+	cp "$(go list -C modules/talos-1.14 -m -f '{{.Dir}}' github.com/siderolabs/talos)"/hack/udevd/90-md-raid-*.rules "$root/usr/lib/udev/rules.d/"
 	cp "$all/usr/share/xfsprogs/mkfs/lts_6.12.conf" "$root/usr/share/xfsprogs/mkfs/lts_6.18.conf" # Talos passes it to mkfs.xfs
 
 	# An emulated CPU would take long to decompress a module.
 	mv "$all/usr/lib/modules" "$root/usr/lib/"
+	# Debian's smaller kernel for clouds has no USB. Of this one's drivers, only those for the VM stay.
+	rm -r "$root"/usr/lib/modules/*/kernel/{sound,arch/x86/kvm,drivers/net/{ethernet,wireless}}
+	find "$root"/usr/lib/modules/*/kernel/drivers -mindepth 1 -maxdepth 1 -regextype egrep \
+		! -regex '.*/(acpi|block|char|dax|firmware|md|net|nvme|scsi|usb|virtio)' -exec rm -r {} +
 	find "$root/usr/lib/modules" -name '*.xz' -exec xz -d {} +
 	ln -s usr/lib "$root/lib"
 	PATH=$PATH:/usr/sbin depmod -b "$root" "$(ls "$root/usr/lib/modules")"

@@ -18,7 +18,7 @@ install "$FILES/guest" initramfs/init
 install "$PROGRAMS/init" initramfs/talos-init
 # Without efibc, the booted entry keeps its old name after a kexec.
 modprobe --dirname "$ROOT" --set-version "$(ls "$debian/root/usr/lib/modules")" --show-depends --all \
-	loop squashfs overlay configfs efivarfs efibc br_netfilter virtio_blk virtio_net button dm_mod |
+	loop squashfs overlay configfs efivarfs efibc br_netfilter virtio_blk virtio_net button dm_mod raid1 |
 	awk '$1 == "insmod" && !seen[$2]++ { printf "%s initramfs/modules/%02d.ko\n", $2, ++n }' | xargs -n 2 cp
 
 (cd initramfs && find . | cpio --quiet --create --format newc) | zstd -q -o initramfs-amd64.xz

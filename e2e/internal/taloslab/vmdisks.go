@@ -1,11 +1,16 @@
 package taloslab
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/talos-provision/provision/e2e/qemu"
+)
 
 // VMDisk is a further disk of a VM.
 type VMDisk struct {
 	Serial string
 	Size   int64
+	Bus    qemu.Bus
 }
 
 // File returns the path of its image in the lab.

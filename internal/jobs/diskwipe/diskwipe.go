@@ -11,7 +11,10 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -55,6 +58,33 @@ func (j Job) note(permit preflight.Permit, method talos.WipeMethod, verified boo
 	}
 	return j.Tell(message)
 }
+
+// ReportSkipped names the disks of a node that the job leaves out, in the history and in events.
+func (j Job) ReportSkipped(n inventory.Node, skipped []store.SkippedDisk) error {
+	if len(skipped) == 0 {
+		return nil
+	}
+	if err := j.State.NoteSkipped(n.Cluster, j.Run, n.Name, skipped); err != nil {
+		return err
+	}
+	for _, disk := range skipped {
+		if err := j.Tell(disk.String()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Scope says which disks a wipe of all data disks is for. It is the subject of a sentence about the node.
+func Scope(w preflight.DataWipe) string {
+	if len(w.Skipped) == 0 {
+		return "its data disks are"
+	}
+	return fmt.Sprintf("only %d of its %d other disks %s", len(w.Disks), len(w.Disks)+len(w.Skipped), english.PluralWord(len(w.Disks), "is", "are"))
+}
+
+// SystemDiskCaveat is for a job that zeroes the data disks, whose operator may take the whole machine for clean.
+const SystemDiskCaveat = "the disks with system volumes are not zeroed, so their data may be recoverable: `provision wipe` can zero them after a network boot into maintenance mode"
 
 // Names lists disks for people.
 func Names(disks []store.DataDisk) string {

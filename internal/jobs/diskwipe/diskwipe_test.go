@@ -44,7 +44,7 @@ func (n node) WipeDisks(_ context.Context, _ string, w talos.DiskWipe) error {
 	return n.err
 }
 
-var disk = talos.Disk{DevPath: "/dev/sdb", Serial: "ZC1", Size: 3600 * rate}
+var disk = talos.Disk{DevPath: "/dev/sdb", Serial: "ZC1", Transport: "sas", Size: 3600 * rate}
 
 // zero wipes disk on a node, and returns the history's disks after the job has ended, and the events.
 func zero(t *testing.T, n node) (wiped []store.WipedDisk, events []string, err error) {
@@ -57,7 +57,7 @@ func zero(t *testing.T, n node) (wiped []store.WipedDisk, events []string, err e
 	m := &observation.Machine{
 		Node: inventory.Node{Cluster: "prod", Name: "w-1"}, At: time.Now(), System: observation.Maintenance, Volumes: []talos.Volume{}, Usage: []talos.DiskUsage{{Disk: disk}},
 	}
-	permit, refusals := preflight.Check(m, preflight.WipeData, preflight.Consent{Data: preflight.DataWipe{Method: talos.WipeZeroes, Disks: preflight.AllDataDisks(m)}})
+	permit, refusals := preflight.Check(m, preflight.WipeData, preflight.Consent{Data: preflight.AllDataDisks(m, preflight.WipeData, talos.WipeZeroes)})
 	past := store.Past{ID: "run", Cluster: "prod"}
 	if err := state.SavePast(past); err != nil || refusals != nil {
 		t.Fatal(err, refusals)

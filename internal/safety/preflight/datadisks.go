@@ -3,10 +3,10 @@ package preflight
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -19,6 +19,8 @@ type DataWipe struct {
 	Disks  []store.DataDisk
 	// Reboot allows a reboot for disks that Talos cannot release while it runs.
 	Reboot bool
+	// Skipped are the disks that a wipe of all data disks leaves out.
+	Skipped []store.SkippedDisk
 }
 
 // ParseMethod reads the value of a flag.
@@ -45,9 +47,23 @@ func describeDisk(u talos.DiskUsage) store.DataDisk {
 		d.Contents = append(d.Contents, describeSignature(s))
 	}
 	for _, h := range u.Holders {
-		d.Contents = append(d.Contents, "active "+describeHolder(h))
+		d.Contents = append(d.Contents, "active "+diskinfo.DescribeHolder(h))
 	}
 	return d
+}
+
+// planDisk is describeDisk with the name that tells the disk from the machine's others.
+func planDisk(m *observation.Machine, u talos.DiskUsage) store.DataDisk {
+	d := describeDisk(u)
+	d.ID = diskinfo.UniqueName(u.Disk, disksOf(m))
+	return d
+}
+
+func disksOf(m *observation.Machine) (disks []talos.Disk) {
+	for _, u := range m.Usage {
+		disks = append(disks, u.Disk)
+	}
+	return disks
 }
 
 // describeSignature has no device path, so that it stays the same after a reboot.
@@ -55,63 +71,38 @@ func describeSignature(s talos.Signature) string {
 	return cmp.Or(s.Format, "unknown content") + when(s.Label != "", " %q", s.Label) + when(s.UUID != "", " %s", s.UUID)
 }
 
-func describeHolder(h talos.Holder) string { return string(h.Kind) + " " + cmp.Or(h.Name, h.Device) }
-
 // SelectDisks returns the disks with these serials, WWIDs or paths. Each name must fit exactly one disk.
 func SelectDisks(m *observation.Machine, names []string) (disks []store.DataDisk, err error) {
 	for _, name := range names {
-		found := slices.DeleteFunc(slices.Clone(m.Usage), func(u talos.DiskUsage) bool {
-			return name == "" || !slices.Contains(append([]string{u.Disk.Serial, u.Disk.WWID, u.Disk.DevPath, path.Base(u.Disk.DevPath)}, u.Disk.Symlinks...), name)
-		})
+		found := slices.DeleteFunc(slices.Clone(m.Usage), func(u talos.DiskUsage) bool { return !diskinfo.HasName(u.Disk, name) })
 		switch {
 		case len(found) == 0:
-			return nil, fmt.Errorf("%s has no whole disk with the serial, WWID or path %q; it has %s", m.Node.Name, name, nameDisks(m.Usage))
+			return nil, fmt.Errorf("%s has no whole disk with the serial, WWID or path %q; it has %s", m.Node.Name, name, nameDisks(m, m.Usage))
 		case len(found) > 1:
-			return nil, fmt.Errorf("%q fits several disks of %s: %s", name, m.Node.Name, nameDisks(found))
+			return nil, fmt.Errorf("%q fits several disks of %s, so use the name that each has last here: %s", name, m.Node.Name, nameDisks(m, found))
 		case !slices.ContainsFunc(disks, func(d store.DataDisk) bool { return d.Path == found[0].Disk.DevPath }):
-			disks = append(disks, describeDisk(found[0]))
+			disks = append(disks, planDisk(m, found[0]))
 		}
 	}
 	return disks, nil
 }
 
-func nameDisks(usage []talos.DiskUsage) string {
+func nameDisks(m *observation.Machine, usage []talos.DiskUsage) string {
 	names := make([]string, 0, len(usage))
 	for _, u := range usage {
-		names = append(names, describeDisk(u).Name())
+		names = append(names, planDisk(m, u).Name())
 	}
 	return cmp.Or(strings.Join(names, ", "), "none")
 }
 
-// AllDataDisks returns the local, writable disks on which Talos neither is nor will be installed.
-func AllDataDisks(m *observation.Machine) (disks []store.DataDisk) {
-	system := append([]string{m.SystemDisk, m.InstallDisk}, m.Mirror.Members...)
-	for _, v := range m.Volumes {
-		if v.Kind == talos.SystemVolume {
-			system = append(system, v.Disk)
-		}
-	}
-	for _, u := range m.Usage {
-		if !u.Disk.System && !slices.Contains(system, u.Disk.DevPath) && !isRemote(u.Disk) && isWritable(u.Disk) {
-			disks = append(disks, describeDisk(u))
-		}
-	}
-	return disks
-}
-
-// isRemote recognises a volume of a SAN, or of storage in the cluster such as Longhorn or RBD. Other machines may use it.
-func isRemote(d talos.Disk) bool {
-	hasPrefix := func(prefix string) bool { return strings.HasPrefix(d.DevPath, "/dev/"+prefix) }
-	return slices.Contains([]string{"iscsi", "fc", "ibmvfc"}, d.Transport) || strings.HasPrefix(d.BusPath, "/virtual") ||
-		slices.ContainsFunc([]string{"rbd", "nbd", "drbd", "ublk", "zd"}, hasPrefix)
-}
-
 func isWritable(d talos.Disk) bool { return !d.ReadOnly && !d.CDROM && d.Size > 0 }
 
-// locate finds the disk of a plan again, under whatever path it has now (I14). Two paths with one identity are not found: they may
-// be two ports of one disk, and the other one may be in use.
+// locate finds the disk of a plan again, under whatever path it has now (I14). Its ID tells it from one with the same serial,
+// also when only that one is left.
 func locate(m *observation.Machine, d store.DataDisk) (usage talos.DiskUsage, found bool) {
-	same := slices.DeleteFunc(slices.Clone(m.Usage), func(u talos.DiskUsage) bool { return !d.Is(describeDisk(u)) })
+	same := slices.DeleteFunc(slices.Clone(m.Usage), func(u talos.DiskUsage) bool {
+		return !d.Is(describeDisk(u)) || d.ID != "" && !diskinfo.HasName(u.Disk, d.ID)
+	})
 	if len(same) != 1 {
 		return usage, false
 	}
@@ -125,7 +116,7 @@ func versionOf(m *observation.Machine) string { return cmp.Or(m.Running.Version,
 func stuckHolders(m *observation.Machine, u talos.DiskUsage) (names []string) {
 	for _, h := range u.Holders {
 		if !h.Releasable(versionOf(m)) {
-			names = append(names, describeHolder(h))
+			names = append(names, diskinfo.DescribeHolder(h))
 		}
 	}
 	return names
@@ -135,9 +126,12 @@ func stuckHolders(m *observation.Machine, u talos.DiskUsage) (names []string) {
 // sends a disk to the reset only if that can do the method, because otherwise a drain is the one chance to end the process.
 func (w DataWipe) Split(m *observation.Machine) (free, busy DataWipe) {
 	free, busy = DataWipe{Method: w.Method}, DataWipe{Method: w.Method, Reboot: w.Reboot}
+	isBusy := func(u talos.DiskUsage) bool {
+		return len(u.Volumes)+len(u.Mounts)+len(stuckHolders(m, u)) > 0 || len(u.Processes) > 0 && w.Method == talos.WipeFast
+	}
 	for _, d := range w.Disks {
 		u, _ := locate(m, d)
-		if len(u.Volumes)+len(u.Mounts)+len(stuckHolders(m, u)) > 0 || len(u.Processes) > 0 && w.Method == talos.WipeFast {
+		if slices.ContainsFunc(m.Usage, func(other talos.DiskUsage) bool { return isBusy(other) && diskinfo.IsSameDrive(u.Disk, other.Disk) }) {
 			busy.Disks = append(busy.Disks, d)
 		} else {
 			free.Disks = append(free.Disks, d)

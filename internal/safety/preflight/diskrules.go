@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -37,6 +38,7 @@ var diskRules = []struct {
 	{WipeData, CodeDiskInUse, mountedDisk},
 	{WipeData, CodeDiskInUse, openDisk},
 	{wipesData, CodeDiskShared, sharedHolder},
+	{wipesData, CodeDiskShared, otherPath},
 	{WipeData, CodeDiskBusy, busyDisk},
 	{Remove, CodeDiskBusy, busyUntilPowerOff},
 	{wipesData, CodeCephLabels, cephLabels},
@@ -93,13 +95,16 @@ func newContents(r diskRequest) (text, hint string) {
 }
 
 func systemDisk(r diskRequest) (text, hint string) {
-	path := r.disk.Disk.DevPath
-	return when(r.disk.Disk.System || path == r.TalosDisk() || r.RunsConfig() && path == r.SystemDisk, "is the system disk"),
+	isSystem := func(d talos.Disk) bool {
+		return d.System || d.DevPath == r.TalosDisk() || r.RunsConfig() && d.DevPath == r.SystemDisk
+	}
+	return when(slices.ContainsFunc(pathsOf(r.Machine, r.disk.Disk), isSystem), "is the system disk"),
 		fmt.Sprintf("name another disk; to wipe this one, run provision remove %s --cluster %s", r.Node.Name, r.Node.Cluster)
 }
 
 func remoteDisk(r diskRequest) (text, hint string) {
-	return when(isRemote(r.disk.Disk), "is not a local disk, so other machines may use it"), "delete it in the storage system that provides it"
+	attachment, reason := diskinfo.Classify(r.disk.Disk)
+	return when(attachment == diskinfo.Remote, "%s", reason), "delete it in the storage system that provides it"
 }
 
 func unwritableDisk(r diskRequest) (text, hint string) {
@@ -116,20 +121,34 @@ func mountedDisk(r diskRequest) (text, hint string) {
 }
 
 func openDisk(r diskRequest) (text, hint string) {
-	return when(len(r.disk.Processes) > 0, "is held open by %s", strings.Join(r.disk.Processes, ", ")), "first stop the pods that use it; in Ceph, purge its OSD"
+	return when(len(r.disk.Processes) > 0, "is held open by %s", strings.Join(r.disk.Processes, ", ")), "first stop the pods that use it; in Ceph, purge its OSD; in ZFS, detach it or export its pool"
+}
+
+// includes reports whether the wipe has the disk with a device path.
+func (r diskRequest) includes(path string) bool {
+	return slices.ContainsFunc(r.consent.Data.Disks, func(d store.DataDisk) bool {
+		u, found := locate(r.Machine, d)
+		return found && u.Disk.DevPath == path
+	})
 }
 
 // sharedHolder keeps a wipe from destroying data on a disk that it does not name (I16).
 func sharedHolder(r diskRequest) (text, hint string) {
 	for _, h := range r.disk.Holders {
-		others := slices.DeleteFunc(slices.Clone(h.Disks), func(path string) bool {
-			return slices.ContainsFunc(r.consent.Data.Disks, func(d store.DataDisk) bool {
-				u, found := locate(r.Machine, d)
-				return found && u.Disk.DevPath == path
-			})
-		})
-		if len(others) > 0 {
-			return fmt.Sprintf("is part of the %s, together with %s", describeHolder(h), strings.Join(others, ", ")), "wipe all of these disks together, or first take this one out of the group or array"
+		if others := slices.DeleteFunc(slices.Clone(h.Disks), r.includes); len(others) > 0 {
+			return fmt.Sprintf("is part of the %s, together with %s", diskinfo.DescribeHolder(h), strings.Join(others, ", ")),
+				"first take it out of the group or array, or wipe all of these disks with `" + wipeCommand(r.Machine, r.disk, r.consent.Data.Method) + "`"
+		}
+	}
+	return "", ""
+}
+
+// otherPath demands all paths of a drive, so that the rules see what uses any of them. Each is wiped, because two drives may also
+// report one WWID.
+func otherPath(r diskRequest) (text, hint string) {
+	for _, other := range diskinfo.OtherPaths(r.disk.Disk, disksOf(r.Machine)) {
+		if !r.includes(other.DevPath) {
+			return "has the WWID of " + other.DevPath + ", so both may be one drive", "wipe them together with `" + wipeCommand(r.Machine, r.disk, r.consent.Data.Method) + "`"
 		}
 	}
 	return "", ""
@@ -140,7 +159,7 @@ func sharedHolder(r diskRequest) (text, hint string) {
 func busyDisk(r diskRequest) (text, hint string) {
 	stuck, running := stuckHolders(r.Machine, r.disk), r.System == observation.Configured
 	if hint = "add --reboot, which drains the node and wipes the disk during a reboot"; !running {
-		hint = "install the node, then wipe the disk with --reboot"
+		hint = "boot the node with Talos 1.14 or later; or install it on another disk, and then wipe this one with --reboot"
 	}
 	return when(stuck != nil && (!running || !r.consent.Data.Reboot), "is kept busy by the %s, which Talos %s cannot deactivate", strings.Join(stuck, " and the "), versionOf(r.Machine)), hint
 }

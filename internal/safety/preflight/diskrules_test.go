@@ -3,6 +3,7 @@ package preflight
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -21,7 +22,7 @@ func withDataDisks() *machine {
 	m.Usage = []talos.DiskUsage{
 		{Disk: talos.Disk{DevPath: "/dev/sda", Serial: "A", Size: 1 << 30, System: true}},
 		{Disk: talos.Disk{DevPath: "/dev/sdb", Serial: "B", WWID: "naa.b", Size: 1 << 30, Symlinks: []string{"/dev/disk/by-id/ata-B"}}},
-		{Disk: talos.Disk{DevPath: "/dev/sdc", Serial: "C", Size: 1 << 30}},
+		{Disk: talos.Disk{DevPath: "/dev/sdc", Serial: "C", Transport: "sata", Size: 1 << 30}},
 	}
 	return m
 }
@@ -61,7 +62,7 @@ func TestI16ADataDiskIsWipedOnlyIfNothingNeedsIt(t *testing.T) {
 		"read-only":         {func(_ *machine, b *disk) { b.Disk.ReadOnly = true }, nil, [3]Code{CodeNoDataDisk, CodeNoDataDisk, CodeNoDataDisk}},
 		"in a container":    {func(m *machine, _ *disk) { m.Running.Container = true }, nil, [3]Code{CodeNoDataDisk, CodeNoDataDisk, CodeNoDataDisk}},
 		"volumes unknown":   {func(m *machine, _ *disk) { m.Volumes = nil }, nil, [3]Code{CodeDisksUnread, CodeDisksUnread, CodeDisksUnread}},
-		"a second path":     {func(m *machine, b *disk) { m.Usage = append(m.Usage, *b); m.Usage[3].Disk.DevPath = "/dev/sdd" }, nil, [3]Code{CodeWrongDisk, CodeWrongDisk, CodeWrongDisk}},
+		"a second path":     {func(m *machine, b *disk) { m.Usage = append(m.Usage, *b); m.Usage[3].Disk.DevPath = "/dev/sdd" }, nil, [3]Code{CodeDiskShared, CodeDiskShared, CodeDiskShared}},
 		"in the config":     {func(_ *machine, b *disk) { b.Volumes = []string{"e-data"} }, reboot, [3]Code{CodeDiskInUse}},
 		"mounted":           {func(_ *machine, b *disk) { b.Mounts = []string{"/data"} }, reboot, [3]Code{CodeDiskInUse}},
 		"mounted, zeroes":   {func(_ *machine, b *disk) { b.Mounts = []string{"/data"} }, zeroes, [3]Code{CodeDiskInUse, CodeDiskBusy}},
@@ -134,14 +135,43 @@ func TestAllDataDisksLeaveOutWhatIsTalosOrNotThisMachines(t *testing.T) {
 	m.InstallDisk, m.Mirror.Members = "/dev/sdd", []string{"/dev/sde"}
 	m.Volumes = append(m.Volumes, varOnB)
 	for _, d := range []talos.Disk{
-		{DevPath: "/dev/sdd"}, {DevPath: "/dev/sde"}, {DevPath: "/dev/sdf", Transport: "iscsi"}, {DevPath: "/dev/rbd0"},
+		{DevPath: "/dev/sdd"}, {DevPath: "/dev/sde"}, {DevPath: "/dev/sdf", Transport: "iscsi"}, {DevPath: "/dev/rbd0", BusPath: "/rbd/0"},
 		{DevPath: "/dev/nvme1n1", BusPath: "/virtual/nvme-fabrics/ctl/nvme1"}, {DevPath: "/dev/sr0", CDROM: true},
 	} {
 		d.Size = 1 << 30
 		m.Usage = append(m.Usage, talos.DiskUsage{Disk: d})
 	}
-	if got := paths(AllDataDisks(m)); !slices.Equal(got, []string{"/dev/sdc"}) {
+	all := AllDataDisks(m, Reinstall, talos.WipeFast)
+	if got := paths(all.Disks); !slices.Equal(got, []string{"/dev/sdc"}) {
 		t.Errorf("the data disks are %v", got)
+	}
+	hasCommand := map[string]bool{}
+	for _, s := range all.Skipped {
+		hasCommand[s.Disk.Path] = s.Command != ""
+	}
+	if diff := cmp.Diff(map[string]bool{"/dev/sdb": true, "/dev/sdf": false, "/dev/rbd0": false, "/dev/nvme1n1": false, "/dev/sr0": false}, hasCommand); diff != "" {
+		t.Errorf("the skipped disks (-want +got):\n%s", diff)
+	}
+}
+
+func TestI14ADiskIsNotTakenForItsTwinThatHasDroppedOut(t *testing.T) {
+	t.Parallel()
+	for _, wwids := range [][2]string{{"naa.1", "naa.2"}, {}} {
+		m := withDataDisks()
+		for i, wwid := range wwids {
+			d := &m.Usage[i+1].Disk
+			d.Serial, d.WWID, d.BusPath = "B", wwid, fmt.Sprint("/pci/port", i)
+		}
+		consent := consentTo(t, m, "/dev/sdb")
+		if _, refusals := Check(m, WipeData, consent); refusals != nil {
+			t.Errorf("with the WWIDs %q: %v", wwids, refusals)
+		}
+		m.Usage = slices.Delete(m.Usage, 1, 2)
+		m.Usage[1].Disk.DevPath, m.Usage[1].Disk.Symlinks = "/dev/sdb", []string{"/dev/disk/by-id/ata-B"}
+		_, refusals := Check(m, WipeData, consent)
+		if disks, _ := SelectDisks(m, []string{consent.Data.Disks[0].ID}); refusals == nil || disks != nil {
+			t.Errorf("with the WWIDs %q, the plan gets %v, and its command selects %v", wwids, refusals, disks)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -43,7 +44,7 @@ func withMembers(m *observation.Machine, action Action, losses []Loss) []Loss {
 // unusableMembers refuses disks that Talos leaves out of an array, so that it would wait forever: those with partitions
 // or with LUKS (siderolabs/talos, matchingMemberDevices and blockhelpers.withhold).
 func unusableMembers(r request) (text, hint string) {
-	var disks, names []string
+	var disks, paths []string
 	swept := Leftovers(r.Machine)
 	for _, disk := range r.Mirror.Members {
 		wiped := r.action == Reinstall && disk == r.SystemDisk
@@ -51,9 +52,10 @@ func unusableMembers(r request) (text, hint string) {
 			return (v.Device != v.Disk || v.Name == "luks") && !slices.Contains(swept, v)
 		}
 		if !wiped && !slices.Contains(membersNow(r.Machine, r.Mirror.DevPath), disk) && slices.ContainsFunc(on(r.Volumes, disk), blocks) {
-			disks, names = append(disks, Loss{Disk: disk, Volumes: on(r.Volumes, disk)}.content()), append(names, strings.TrimPrefix(disk, "/dev/"))
+			disks, paths = append(disks, Loss{Disk: disk, Volumes: on(r.Volumes, disk)}.content()), append(paths, disk)
 		}
 	}
+	names := diskinfo.UniqueNames(paths, slices.Concat(r.Disks, r.Probe.Disks))
 	return when(disks != nil, "Talos does not add a disk with partitions or encryption to a mirror: %s", strings.Join(disks, "; ")),
-		"back up their data and wipe them with `talosctl wipe disk " + strings.Join(names, " ") + "`, in maintenance mode with --insecure"
+		"back up their data, and wipe them with `" + diskinfo.WipeCommand(r.Node, names, talos.WipeFast) + "`"
 }

@@ -43,6 +43,8 @@ type RemovalPlan struct {
 	Findings []upgrade.Finding `json:"findings"`
 	// Destroys names each disk and volume that the removal wipes (I16).
 	Destroys []string `json:"destroys,omitempty"`
+	// Skipped are the disks that --wipe-data-disks leaves out.
+	Skipped []store.SkippedDisk `json:"skipped,omitempty"`
 	// ToMaintenance means that the node stays on in maintenance mode, and Keeps names what stays on its disks.
 	ToMaintenance bool     `json:"toMaintenance,omitempty"`
 	Keeps         []string `json:"keeps,omitempty"`
@@ -118,6 +120,7 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 	for _, disk := range s.disks.all.Disks {
 		plan.Destroys = append(plan.Destroys, "all of "+disk.String())
 	}
+	plan.Skipped = s.disks.all.Skipped
 	for _, step := range r.steps(s) {
 		plan.Steps = append(plan.Steps, step.what)
 	}

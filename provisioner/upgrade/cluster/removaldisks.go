@@ -38,7 +38,7 @@ func (r *Removal) lookAtDataDisks(ctx context.Context, m *observation.Machine) (
 		return d
 	}
 	r.readDisks(ctx, m)
-	d.all = preflight.DataWipe{Method: talos.WipeMethod(r.WipeDataDisks), Disks: preflight.AllDataDisks(m)}
+	d.all = preflight.AllDataDisks(m, r.action(), talos.WipeMethod(r.WipeDataDisks))
 	switch {
 	case !r.ToMaintenance:
 		d.before, d.inReset = d.all.Split(m)
@@ -61,15 +61,28 @@ func (d dataDisks) resetClause() string {
 	return "; that also wipes " + diskwipe.Describe(d.inReset) + ", which nothing can verify afterwards"
 }
 
-func (r *Removal) diskNotes(s situation) []upgrade.Finding {
-	text := diskwipe.Caveat(s.disks.all)
-	if r.WipeDataDisks != "" && s.Usage != nil && len(s.disks.all.Disks) == 0 {
-		text = "it has no data disk"
+func (r *Removal) diskNotes(s situation) (notes []upgrade.Finding) {
+	all := s.disks.all
+	texts := append(all.Warnings(s.Machine), diskwipe.Caveat(all))
+	if r.WipeDataDisks != "" && s.Usage != nil && len(all.Disks)+len(all.Skipped) == 0 {
+		texts = append(texts, "it has no data disk")
 	}
-	if text == "" {
-		return nil
+	for _, skipped := range all.Skipped {
+		texts = append(texts, skipped.String())
 	}
-	return []upgrade.Finding{{Code: "data-disks", Blocks: upgrade.ScopeNote, Node: r.node.Name, Text: text}}
+	if all.Method == talos.WipeZeroes {
+		texts = append(texts, diskwipe.SystemDiskCaveat)
+	}
+	for _, text := range texts {
+		if text != "" {
+			notes = append(notes, upgrade.Finding{Code: "data-disks", Blocks: upgrade.ScopeNote, Node: r.node.Name, Text: text})
+		}
+	}
+	return notes
+}
+
+func (r *Removal) reportSkipped(_ context.Context, s situation) error {
+	return r.diskJob().ReportSkipped(r.node, s.disks.all.Skipped)
 }
 
 // wipeStep returns the step that wipes some data disks in place.

@@ -107,7 +107,7 @@ func (w *Wipe) planDisks() (refusals []preflight.Refusal, err error) {
 // stableNames are for the commands that we print, because a path may be another disk's after a reboot.
 func stableNames(disks []store.DataDisk) (names []string) {
 	for _, d := range disks {
-		names = append(names, cmp.Or(d.Serial, d.WWID, d.Path))
+		names = append(names, d.ID)
 	}
 	return names
 }
@@ -183,6 +183,7 @@ func (w *Wipe) describe(found []upgrade.Finding) web.WipePlan {
 		plan.Steps = append(plan.Steps, "reboot it as `provision reboot` does, and let Talos release "+diskwipe.Names(busy.Disks)+" with the method fast")
 	}
 	plan.Steps = append(plan.Steps, "wipe "+diskwipe.Describe(data), "verify that Talos finds nothing there")
+	plan.Notes = append(plan.Notes, data.Warnings(m)...)
 	if caveat := diskwipe.Caveat(data); caveat != "" {
 		plan.Notes = append(plan.Notes, caveat)
 	}
