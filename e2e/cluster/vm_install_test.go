@@ -92,6 +92,9 @@ func (s *vmSite) fitInventory(command string) {
 		l.WriteFile("configs/k8s-prod/controlplane/lab-cni.yaml", patches.CNI)
 		l.WriteFile("configs/k8s-prod/node/"+vmName+"/lab.yaml", patches.VM)
 		l.WriteFile("configs/k8s-prod/node/"+vmName+"/volume.yaml", userVolume)
+		for name, text := range s.patches {
+			l.WriteFile("configs/k8s-prod/"+name, text)
+		}
 		// Then one run goes the whole way, from powered off to Ready.
 		if err := s.vm.PowerOff(s.Context()); err != nil {
 			s.Fatal(err)

@@ -80,6 +80,8 @@ type vmSite struct {
 	readme []string
 	// address is where the VM answers now.
 	address string
+	// patches are further config patches for the installation, by their paths in the folder of the cluster.
+	patches map[string]string
 }
 
 func (s *vmSite) enter(line string) { enter(s.lab, line) }

@@ -64,7 +64,7 @@ func (s *vmSite) wipeForeignMirror() {
 	s.enter("provision describe " + vmName)
 	host := shell(s.lab, "provision describe "+vmName+" -o json | jq -r .record.address")
 	s.checkUsedDisks(talos.Prober{Timeout: time.Minute}.DiskUsage, host, false)
-	s.expectRefusal("--disk MD-1A", "--disk MD-1A,MD-1B")
+	s.expectRefusal("--disk MD-1A", "MD-1A,MD-1B")
 	s.wipe("", mirror1...)
 }
 

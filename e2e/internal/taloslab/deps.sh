@@ -10,9 +10,10 @@
 #   base/        a file tree with this Debian's glibc, busybox and mount, for nodes and images
 #
 # Without an argument, it builds only the product's default version of Talos. The argument "previous" adds
-# the minor version before that, and metrics-server. The argument "vm" adds that version, and what a virtual machine needs:
+# the minor version before that. The argument "vm" adds it too, and what a virtual machine needs:
 #
 #   talos/       one more version, which is the source of the previous one under another tag
+#   metrics/     metrics-server
 #   debian/      a kernel, systemd-boot, and in root/ the modules and programs that Talos calls
 #
 # Each folder has a stamp of its inputs, and is made again when they change. Run e2e/deps.sh first.
@@ -169,10 +170,8 @@ if [ "${1:-}" = previous ] || [ "${1:-}" = vm ]; then
 	ensure_built etcd/3.6 etcd etcd-3.6
 	ensure_built "talos/$PREVIOUS_TALOS" talos talos-1.13 $PREVIOUS_TALOS
 fi
-if [ "${1:-}" = previous ]; then
-	ensure_built metrics metrics metrics-server
-fi
 if [ "${1:-}" = vm ]; then
+	ensure_built metrics metrics metrics-server
 	ensure debian "$KERNEL $SUITE ${PACKAGES[*]}" debian
 	ensure_built "talos/$BROKEN_TALOS" talos talos-1.13 $BROKEN_TALOS
 fi
