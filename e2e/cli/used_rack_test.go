@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -48,7 +49,7 @@ func TestAUsedRackIsDiscoveredInstalledUpgradedAndDisposedOf(t *testing.T) {
 	})}
 	edit(t, r.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
 	edit(t, r.Fleet, "provision.yaml", "talos:\n", fastUpgrade+"talos:\n")
-	for _, step := range []func(){r.discoverMachines, r.installPastTheMirror, r.upgradePastFailingControllers, r.refuseBusyDisks, r.dispose, r.checkDevices} {
+	for _, step := range []func(){r.discoverMachines, r.installPastTheMirror, r.upgradePastFailingControllers, r.refuseBusyDisks, r.refuseInstallDisks, r.dispose, r.checkDevices} {
 		if step(); t.Failed() {
 			return
 		}
@@ -94,6 +95,9 @@ func (r *usedRack) installPastTheMirror() {
 		r.t.Fatalf("the member of the mirror got a config: %+v", m.Harms())
 	}
 	r.runWipe(refused)
+	if again := r.provision("cluster", "init"); printedWipe.MatchString(again.out) {
+		r.t.Errorf("it still asks for the wipe: %s", again.out)
+	}
 	r.provision("--yes").says(r.t, exitDone)
 	for _, m := range r.Machines() {
 		if disk := m.Disk.State().Device; disk != m.Devices[0].Path {
@@ -121,6 +125,16 @@ func (r *usedRack) refuseBusyDisks() {
 		r.onNode("wipe", c[0], "--disk", c[1], "--no-drain", "--yes").says(r.t, exitRefused, c[2])
 	}
 	r.provision("--reinstall", "node-09", "--wipe-data-disks=", "--yes").says(r.t, exitUsage)
+}
+
+func (r *usedRack) refuseInstallDisks() {
+	for _, c := range [][3]string{{"node-06", "/dev/sdc", "remote"}, {"node-08", "/dev/mtdblock0", "flash"}} {
+		file := "nodes/prod/" + c[0] + ".yaml"
+		text := textOf(r.t, filepath.Join(folderOf(r.Fleet), file))
+		put(r.t, r.Fleet, file, regexp.MustCompile(`installDisk.*\n`).ReplaceAllString(text, "")+"installDisk: "+c[1]+"\n")
+		r.onNode("install", c[0], "--reinstall", c[0], "--no-drain", "--yes").says(r.t, exitRefused, c[2])
+		put(r.t, r.Fleet, file, text)
+	}
 }
 
 func (r *usedRack) dispose() {
@@ -182,5 +196,18 @@ func TestARemovalNamesTheDiskThatItLeavesOutWithItsCommand(t *testing.T) {
 	}
 	if s.runWipe(removed); m.LeftOn("/dev/sda") != nil {
 		t.Error("the printed command has not wiped it")
+	}
+}
+
+func TestI21ARemovalNamesTheDisksThatAnUnfinishedOneHasNotWiped(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Clusters: prodOf(1, 1).Clusters, Adjust: func(m *fleet.Machine) {
+		m.AddFormat("/dev/vdb", "xfs")
+		m.WriteZeroes = func(context.Context, string) error { return syscall.EIO }
+	}})
+	s.remove("node-02", "--wipe-data-disks=zeroes", "--yes").says(t, exitFailed)
+	s.remove("node-02", "--yes").says(t, exitDone, "warning: node-02: /dev/vdb", "--wipe-data-disks=zeroes")
+	if skipped := s.skippedByNewestJob()["node-02"]; !slices.Equal(skipped, []string{"/dev/vdb"}) {
+		t.Errorf("the history has skipped %q", skipped)
 	}
 }

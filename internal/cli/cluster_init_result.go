@@ -114,7 +114,10 @@ func (r initResult) printLayout(w io.Writer, c *clusterAnswers, next flags) erro
 func printUsedDisks(w io.Writer, nodes []*layout.Node) {
 	for _, g := range grouped(nodes, listUsedDisks, func(n *layout.Node) string { return n.Name }) {
 		if g.key != "" {
-			say(w, "\nAt the last run, these disks of %s were not empty:\n%s", foldNames(g.names), g.key)
+			say(w, "\nAt the last run, these disks of %s were not empty:\n", foldNames(g.names))
+		}
+		for line := range strings.Lines(g.key) {
+			say(w, "%s\n", strings.TrimSuffix(line, "\n"))
 		}
 	}
 	for _, n := range nodes {

@@ -72,6 +72,8 @@ func (n *node) wipeData(ctx context.Context) (transition, error) {
 	err = job.InPlace(ctx, permit, preflight.InMaintenance(n.c.maintenance.disks, n.checkMachine))
 	switch _, refused := errors.AsType[preflight.Refusal](err); {
 	case err == nil:
+		disks, _ := n.c.opts.Prober.Disks(ctx, n.host()) // without them, the record keeps the old ones
+		n.noteHardware(talos.Observation{Disks: disks})
 		return transition{State: Maintenance, Message: "is in maintenance mode, and " + diskwipe.Scope(permit.DataWipe()) + " wiped", Change: func(r *store.Node) { r.DataWipe = nil }}, nil
 	case ctx.Err() != nil:
 		return transition{}, ctx.Err()

@@ -28,6 +28,7 @@ func (c *Controller) direct(r httpboot.Request) httpboot.Answer {
 	case identity.Conflict:
 		if !r.Head {
 			c.noteConflict(verdict)
+			c.noteRequestByMAC(r.Facts.MACs)
 		}
 		return local("", verdict.Reason)
 	case identity.Nobody:

@@ -84,7 +84,7 @@ var hints = map[Cause]string{
 	CauseCannotBoot:        "fix the setting in the BIOS setup and retry; its power was not touched",
 	CauseOverrideNotKept:   "no power cycle followed; check the boot mode (UEFI or legacy) in the BIOS setup, bmc.bootMode, and the BMC firmware version",
 	CausePower:             "check the BMC's power state and its event log",
-	CauseNoDHCP:            "check that a port of the node is in the provisioning network, untagged, with portfast, that its BIOS has network boot enabled for this port, and that this host's firewall allows inbound UDP port 67",
+	CauseNoDHCP:            bootPortHint + "; also check that this host's firewall allows inbound UDP port 67",
 	CauseNoAddress:         "widen the range in dhcp.subnets or shorten its lease, or give the node an ip and its mac in the inventory; the machine did send a request, so its cable is fine",
 	CauseNoScript:          "the firmware got an address and never requested its script: check that each firewall on the path allows TFTP (UDP port 69) and HTTP, and look for another DHCP server in this network",
 	CauseImageNotFinished:  "check the server console and the network's error counters; the download started but never completed",

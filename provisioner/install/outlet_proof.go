@@ -74,6 +74,7 @@ func (n *node) noteAppeared(next transition) (transition, error) {
 	switch others := n.c.keepSuspects(seen.strangers); {
 	case len(others) > 0:
 		next.Message += "; its outlet stays unproven, because " + strings.Join(others, " and ") + " booted too"
+		return next, storeError(n.c.noteSecondMachine(n, others[0]))
 	case o.proving && seen.caller != nil && !seen.confused && !n.c.asksForOutlet():
 		record.Machine, record.Digest, record.Proven = n.machine.ID, o.Digest(), time.Now().UTC()
 		o.mayCut, next.Message = true, next.Message+"; its outlet is now proven"

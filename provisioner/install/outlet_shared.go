@@ -2,11 +2,14 @@ package install
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -51,11 +54,12 @@ func (c *Controller) revokeNewProof(id string) {
 	if _, suspect := c.suspect(id); !suspect {
 		return
 	}
-	if err := c.opts.Store.SetOutlet(store.Outlet{Name: n.Power.Key()}); err != nil {
+	if err := c.noteSecondMachine(n, id); err != nil {
 		c.opts.Log.Error("cannot delete the proof of an outlet that may feed two machines", "node", n.ID(), "other", id, "error", err)
 		return
 	}
 	w.node = nil
+	n.report("its outlet is no longer proven, because " + id + " booted too")
 	c.opts.Log.Warn("an outlet is no longer proven, because a second machine has booted: check the cabling", "node", n.ID(), "outlet", n.Power.Key(), "other", id)
 }
 
@@ -64,4 +68,21 @@ func (c *Controller) keepSuspects(ids []string) []string {
 		_, suspect := c.suspect(id)
 		return !suspect
 	})
+}
+
+// noteSecondMachine replaces the proof of a node's outlet by the protection of another node's machine.
+func (c *Controller) noteSecondMachine(n *node, id string) error {
+	other, _ := c.fleet.Node(id)
+	known, err := machines.At(c.opts.Store, other)
+	if err == nil && known.New && known.Doubt() == "" {
+		err = c.opts.Store.SaveMachines(known.Machine)
+	}
+	return errors.Join(err, c.opts.Store.SetOutlet(store.Outlet{Name: n.Power.Key(), AlsoBooted: known.ID}))
+}
+
+// noteRequestByMAC is noteRequest for a machine whose other values are in conflict. It has booted all the same.
+func (c *Controller) noteRequestByMAC(macs []string) {
+	if verdict := c.fleet.Match(identity.Facts{MACs: macs}); verdict.Outcome == identity.Match {
+		c.noteRequest(verdict.Name)
+	}
 }

@@ -109,6 +109,9 @@ func TestI14ASlowerMachineOnTheSameOutletTakesTheProofBack(t *testing.T) {
 			}
 		}
 		r.expect(1, "on 1", upAndUnproven, outcome{})
+		if known, err := machines.At(r.state, r.nodes[0]); err != nil || known.OutletOwner == nil || known.OutletOwner.Node != "node-2" {
+			r.t.Errorf("the outlet protects %+v: %v", known.OutletOwner, err)
+		}
 	})
 }
 

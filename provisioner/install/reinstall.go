@@ -10,6 +10,7 @@ import (
 
 	"github.com/blang/semver/v4"
 
+	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -50,6 +51,9 @@ func (c *Controller) findInstallDisk(ctx context.Context, config machineconfig.C
 		return nil, fmt.Sprintf("its disks cannot be checked in advance: %v", err)
 	}
 	target, err := config.SelectDisk(wiped(disks))
+	if err == nil && target.DevPath != m.SystemDisk && diskinfo.NeedsInitiator(target) {
+		err = fmt.Errorf("its install disk %s is a remote volume, which is missing in maintenance mode", target.DevPath)
+	}
 	if err != nil {
 		return c.withDiskHint(m.Node, nil, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
 	}

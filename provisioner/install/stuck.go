@@ -48,6 +48,8 @@ func (n *node) lastSeen() (Cause, string) {
 		return CauseNoScript, last.String()
 	case stage == stageNone:
 		return stages[stage].stuck, n.notHeard()
+	case stages[stage].stuck == CauseImageNotFinished && seen.told.Bytes < seen.told.Total:
+		return CauseImageNotFinished, fmt.Sprintf("last progress: %s, and at least %d%% of %s was sent", stages[stage].message, 100*seen.told.Bytes/seen.told.Total, seen.told.File)
 	case heard && (stages[stage].stuck == CauseNoScript || last.Class == dhcp.ClassPlain):
 		return stages[stage].stuck, "last progress: " + stages[stage].message + "; " + last.String()
 	}
@@ -88,6 +90,7 @@ func (n *node) knownMACs() []string {
 }
 
 const (
+	bootPortHint    = "check that a port of the node is in the provisioning network, untagged, with portfast, and that its BIOS has network boot enabled for this port"
 	otherServerHint = "look for its MAC in the log of your DHCP server, which must name this host and the boot file; check that its port is in that network, " +
 		"that its BIOS has network boot enabled, and that this host's firewall allows TFTP (UDP port 69) and HTTP"
 	firmwareHint = `if the console shows "Direct firmware load" or no link, the image lacks the driver or firmware of its NIC: ` +
@@ -97,11 +100,14 @@ const (
 // bootHint says what to check for a node that is stuck.
 func (n *node) bootHint(cause Cause) string {
 	hint := hints[cause]
+	_, othersHeard := n.c.dhcp.findLatest(n.snapshot().LastPowerOn)
 	last, heard := n.findLastPacket()
 	switch {
 	case cause == CauseNoDHCP && n.c.dhcp.listensOn() == "":
 		hint = otherServerHint
-	case cause == CauseNoScript && heard:
+	case cause == CauseNoDHCP && othersHeard:
+		hint = bootPortHint
+	case cause == CauseNoScript && heard && n.observed().tftp == "":
 		hint = cmp.Or(last.advise(n.observed().stage), hint)
 	case cause == CauseKernelNeverCameUp && (!heard || last.Class != dhcp.ClassPlain):
 		hint += "; " + firmwareHint + " (" + wording.ManualURL("howto/add-a-system-extension.md") + ")"

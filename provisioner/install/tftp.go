@@ -12,6 +12,7 @@ func (c *Controller) observeSilentTFTP(t tftp.Transfer) {
 	switch n := c.bySource(t.Client.Addr()); {
 	case n == nil:
 		c.silentTFTP.Store(&t)
+	case !t.Started.IsZero() && t.Started.Before(n.snapshot().LastPowerOn): // it belongs to an earlier attempt
 	case n.armed():
 		n.mu.Lock()
 		repeated := n.seen.tftp == t.Diagnosis

@@ -111,7 +111,10 @@ func TestSilenceIsExplainedOnceAfterThreeMinutes(t *testing.T) {
 			if after := e.Time.Sub(s.told("powering on")[0].Time); after.Truncate(time.Minute) != 3*time.Minute || State(e.State) != PowerCycled {
 				t.Errorf("the last event came after %s: %+v", after, e)
 			}
-			wantAllIn(t, e.Message, want, m.facts.MACs[0], m.facts.MACs[1], "eno2", "firewall", "provision console node-1 --cluster a")
+			wantAllIn(t, e.Message, want, m.facts.MACs[0], m.facts.MACs[1], "eno2", "portfast", "provision console node-1 --cluster a")
+			if strings.Contains(e.Message, "firewall") != (want == "no other machine") {
+				t.Errorf("only a host that has heard nobody may have a closed firewall: %s", e.Message)
+			}
 		})
 	}
 	withServer(t, "a later stage", redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {

@@ -82,6 +82,8 @@ func (i Install) selectDisk(disks []talos.Disk) (talos.Disk, error) {
 	case len(found) > 1:
 		return talos.Disk{}, fmt.Errorf("%w: %s matches %d of the node's disks, and Talos could pick any of them: %s; the disks are (* marks a match)\n%s",
 			ErrInstallDisk, i.says(), len(found), i.apart(found), list(disks, found))
+	case diskinfo.IsFirmwareFlash(found[0]):
+		return talos.Disk{}, fmt.Errorf("%w: %s matches %s, which is the flash of the firmware: fix it; the disks are\n%s", ErrInstallDisk, i.says(), found[0].DevPath, list(disks, found))
 	case found[0].ReadOnly || found[0].CDROM:
 		return talos.Disk{}, fmt.Errorf("%w: %s matches %s, which is not writable: fix it; the disks are\n%s", ErrInstallDisk, i.says(), found[0].DevPath, list(disks, found))
 	}

@@ -3,6 +3,8 @@ package machines
 import (
 	"slices"
 
+	"cmp"
+
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -30,10 +32,11 @@ func (k *Known) findOutletOwner(f Found) *Found {
 	}
 	name := f.node.Power.Key()
 	for _, o := range k.outlets {
-		if o.Name != name || o.Machine == f.ID {
+		id := cmp.Or(o.Machine, o.AlsoBooted)
+		if o.Name != name || id == f.ID {
 			continue
 		}
-		if i := slices.IndexFunc(k.all, func(m store.Machine) bool { return m.ID == o.Machine }); i >= 0 {
+		if i := slices.IndexFunc(k.all, func(m store.Machine) bool { return m.ID == id }); i >= 0 {
 			owner := Found{Machine: k.all[i]}
 			owner.Hold = owner.heldBy(k.holds)
 			owner.Stale = owner.staleAmong(k.stale)

@@ -38,7 +38,7 @@ type Past struct {
 	Commit PastCommit `json:"commit,omitzero"`
 	// After is the number of the newest event before it. It is 0 in the entries of earlier releases.
 	After uint64 `json:"after,omitempty"`
-	// Wiped is missing unless it has begun to wipe data disks.
+	// Wiped is missing unless it was to wipe data disks.
 	Wiped *WipedDisks `json:"wiped,omitempty"`
 }
 

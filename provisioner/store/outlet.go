@@ -14,6 +14,8 @@ type Outlet struct {
 	Machine string    `json:"machine,omitempty"`
 	Digest  string    `json:"digest,omitempty"`
 	Proven  time.Time `json:"proven,omitzero"`
+	// AlsoBooted is the ID of a second machine that booted when the outlet was last switched on. There is no proof then.
+	AlsoBooted string `json:"alsoBooted,omitempty"`
 	// Awaited is set while an unknown machine may be booting, because a run has switched the outlet on. It is when
 	// that run gives up.
 	Awaited time.Time `json:"awaited,omitzero"`
@@ -31,7 +33,7 @@ func (s *Store) Outlets() ([]Outlet, error) {
 // SetOutlet replaces the record of an outlet. One that has only a name is deleted.
 func (s *Store) SetOutlet(o Outlet) error {
 	err := s.db.update(func(tx writer) error {
-		if o.Machine == "" && o.Awaited.IsZero() {
+		if o.Machine == "" && o.AlsoBooted == "" && o.Awaited.IsZero() {
 			return tx.del(bucketOutlets, []byte(o.Name))
 		}
 		return putJSON(tx, bucketOutlets, []byte(o.Name), o)

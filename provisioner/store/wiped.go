@@ -100,16 +100,41 @@ type WipedDisk struct {
 
 // NoteWiped adds disks to a job in the history, or updates them. A job that no daemon has started has no entry there.
 func (s *Store) NoteWiped(cluster, run string, disks []WipedDisk) error {
-	return s.updateWiped(cluster, run, func(wiped *WipedDisks) {
+	err := s.updateWiped(cluster, run, func(wiped *WipedDisks) {
 		for _, next := range disks {
-			if i := slices.IndexFunc(wiped.Disks, func(w WipedDisk) bool {
-				return w.Node == next.Node && w.Disk.Is(next.Disk) && w.Disk.ID == next.Disk.ID
-			}); i >= 0 {
+			wiped.Skipped = slices.DeleteFunc(wiped.Skipped, func(s SkippedDisk) bool { return next.isOf(s.Node, s.Disk) })
+			if i := slices.IndexFunc(wiped.Disks, func(w WipedDisk) bool { return next.isOf(w.Node, w.Disk) }); i >= 0 {
 				wiped.Disks[i] = next
 			} else {
 				wiped.Disks = append(wiped.Disks, next)
 			}
 		}
+	})
+	for _, w := range disks {
+		if err == nil && w.Verified {
+			err = s.forgetContents(cluster, w)
+		}
+	}
+	return err
+}
+
+func (w WipedDisk) isOf(node string, d DataDisk) bool {
+	return w.Node == node && w.Disk.Is(d) && w.Disk.ID == d.ID
+}
+
+// forgetContents keeps `describe` and `cluster init` from asking for a wipe that is done.
+func (s *Store) forgetContents(cluster string, w WipedDisk) error {
+	return s.db.update(func(tx writer) error {
+		var n Node
+		if _, err := getJSON(tx, bucketNodes, nodeKey(cluster, w.Node), &n); err != nil || n.Hardware == nil {
+			return err
+		}
+		for i, d := range n.Hardware.Disks {
+			if d.Serial == w.Disk.Serial && d.WWID == w.Disk.WWID && (d.WWID != "" || d.Path == w.Disk.Path) {
+				n.Hardware.Disks[i].Contents, n.Hardware.Disks[i].WipeWith = "", ""
+			}
+		}
+		return putJSON(tx, bucketNodes, nodeKey(cluster, w.Node), n)
 	})
 }
 

@@ -42,6 +42,11 @@ func diskTable(n *store.Node) Table {
 		if d.ReadOnly {
 			notes = append(notes, "read-only")
 		}
+		for _, other := range n.Hardware.Disks {
+			if d.WWID != "" && other.WWID == d.WWID && other.Path != d.Path {
+				notes = append(notes, "same WWID as "+other.Path)
+			}
+		}
 		if note := attachmentNotes[diskinfo.Attachment(d.Attachment)]; note != "" {
 			notes = append(notes, note)
 		}

@@ -42,7 +42,7 @@ func Classify(d talos.Disk) (_ Attachment, reason string) {
 		return Remote, "is a remote volume (Ceph RBD)" + shared
 	case d.Transport == "usb":
 		return Unknown, "is attached by USB, and may be virtual media of the BMC"
-	case d.Transport == "mmc", strings.Contains(d.BusPath, "/mtd"):
+	case d.Transport == "mmc", IsFirmwareFlash(d):
 		return Unknown, "is flash memory, and may hold the firmware or the boot loader"
 	case strings.HasPrefix(d.BusPath, "/virtual") && d.Controller == "" && !slices.ContainsFunc(d.Symlinks, isSlotLink):
 		return Unknown, "has no known controller in this machine"
@@ -51,6 +51,15 @@ func Classify(d talos.Disk) (_ Attachment, reason string) {
 	}
 	return Unknown, fmt.Sprintf("has the transport %q, which is not known to be local", d.Transport)
 }
+
+// NeedsInitiator reports whether software on the node attaches a disk. A Fibre Channel adapter finds its volumes by itself.
+func NeedsInitiator(d talos.Disk) bool {
+	attachment, _ := Classify(d)
+	return attachment == Remote && !strings.HasSuffix(d.Transport, "fc")
+}
+
+// IsFirmwareFlash reports whether a disk is the raw flash of the board, which is too small for Talos.
+func IsFirmwareFlash(d talos.Disk) bool { return strings.Contains(d.BusPath, "/mtd") }
 
 // isSlotLink reports whether udev has named a link after a controller on the board. It also finds that of a multipath NVMe
 // namespace (systemd, find_real_nvme_parent).

@@ -80,6 +80,9 @@ func Scope(w preflight.DataWipe) string {
 	if len(w.Skipped) == 0 {
 		return "its data disks are"
 	}
+	if len(w.Disks) == 0 {
+		return "none of its other disks is"
+	}
 	return fmt.Sprintf("only %d of its %d other disks %s", len(w.Disks), len(w.Disks)+len(w.Skipped), english.PluralWord(len(w.Disks), "is", "are"))
 }
 

@@ -82,7 +82,7 @@ var Kinds = []Kind{{
 	Upgrading: "Removing", Upgraded: "Removed",
 }, {
 	Stored: "wipe", Name: "wipe", Command: "wipe", OneNode: true, Software: "wipe", Noun: "wipe", Title: "wipe of data disks in {cluster}",
-	Verb: "wipe", Done: "wiped", Finished: "data disks wiped", Upgrading: "Wiping", Upgraded: "Wiped",
+	Verb: "wipe", Done: "wiped", Finished: "selected data disks wiped", Upgrading: "Wiping", Upgraded: "Wiped",
 }}
 
 // Find returns the kind with a stored value or a name. A newer program may have stored one that this one does not know.

@@ -1,37 +1,29 @@
 package observation
 
 import (
-	"context"
-	"strings"
+	"fmt"
 	"testing"
 
-	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 
-func TestANodeOfAnotherClusterIsFoundBehindTheBMCOfADeadNode(t *testing.T) {
+func TestI1ALearnedSerialDoesNotContradictTheMACOfAnotherBoard(t *testing.T) {
 	t.Parallel()
-	dead := inventory.Node{Cluster: "quay", Name: "node-2", IP: "10.0.0.2", Serial: "S424242X"}
-	alive := inventory.Node{Cluster: "west", Name: "cp-1", IP: "10.0.1.1", Serial: dead.Serial}
-	dead.BMC.Address, alive.BMC.Address = "10.9.0.1", "10.9.0.2"
-	const ofAlive, ofDead = "7a1e0000-0000-4000-8000-000000000001", "7a1e0000-0000-4000-8000-000000000002"
-	for uuid, swapped := range map[string]bool{ofAlive: true, ofDead: false} {
-		o := observerAt(t, alive.IP, nil, dead, alive)
-		o.Admin = func(n inventory.Node) Admin {
-			if n.Cluster != alive.Cluster {
-				return nil
-			}
-			return answering{facts: identity.Facts{Serial: alive.Serial, UUID: ofAlive}}
+	boards := make([]identity.Facts, 3)
+	nodes := make([]inventory.Node, 3)
+	for i := range nodes {
+		boards[i] = identity.Facts{Serial: "S4CHASSIS01", UUID: fmt.Sprint("7a1e5c3d-0b2f-4a60-8c11-0cc47a00000", i+1), MACs: []string{fmt.Sprint("0c:c4:7a:00:00:0", i+1)}}
+		nodes[i] = inventory.Node{Cluster: "a", Name: fmt.Sprint("node-", i), MACs: boards[i].MACs}
+	}
+	f := NewFleet(nodes)
+	for i, n := range nodes {
+		if movedNIC := (identity.Facts{Serial: boards[0].Serial, UUID: boards[0].UUID, MACs: n.MACs}); i > 0 && f.IsNode(n, movedNIC) {
+			t.Errorf("the first board passes for %s", n.Name)
 		}
-		m, err := o.One(t.Context(), Target{Node: dead, Loss: true, BMC: func(context.Context, inventory.Node) (bmc.Identity, error) {
-			return bmc.Identity{Facts: identity.Facts{Serial: dead.Serial, UUID: uuid}, PowerState: bmc.On}, nil
-		}})
-		if err != nil {
-			t.Fatal(err)
+		if !f.IsNode(n, boards[i]) {
+			t.Errorf("%s gets %+v", n.Name, f.Match(boards[i]))
 		}
-		if (m.Conflict != "") != swapped || strings.Contains(m.Conflict, alive.ID()) != swapped {
-			t.Errorf("swapped %t: the conflict is %q", swapped, m.Conflict)
-		}
+		f.Learn(n.ID(), boards[i])
 	}
 }

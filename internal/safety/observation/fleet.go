@@ -3,6 +3,7 @@ package observation
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/talos-provision/provision/inventory"
@@ -116,7 +117,22 @@ func (f *Fleet) Reported(id string) identity.Facts {
 
 // Match finds the node that a machine with these facts is.
 func (f *Fleet) Match(observed identity.Facts) identity.Verdict {
-	return f.indexed().Match(observed)
+	verdict := f.indexed().Match(observed)
+	if verdict.Outcome != identity.Conflict || observed.UUID == "" || slices.ContainsFunc(verdict.Names, f.declaresSerial) {
+		return verdict
+	}
+	// The boards of a chassis share its serial, which the first one to boot has taught us as its own.
+	observed.Serial = ""
+	if board := f.indexed().Match(observed); board.Outcome == identity.Match && f.Reported(board.Name).Empty() {
+		return board
+	}
+	return verdict
+}
+
+// declaresSerial reports whether a node's file or BMC gives its serial before it boots.
+func (f *Fleet) declaresSerial(id string) bool {
+	n, _ := f.Node(id)
+	return n.Serial != "" || n.BMC.Address != ""
 }
 
 // indexed returns the index, and builds it if necessary.

@@ -73,7 +73,7 @@ func (o *Outlet) MayCut(m *observation.Machine, confirmed bool) error {
 	case !o.CanCut():
 		return preflight.Refusal{
 			Code: preflight.CodeBMC, Text: "its power driver " + o.node.Power.Driver + " has no command off, and no Talos of its cluster runs on it",
-			Hint: "press the machine's power button",
+			Hint: "if the machine is on, press its power button",
 		}
 	case !confirmed && !o.Feeds(m):
 		return preflight.Refusal{

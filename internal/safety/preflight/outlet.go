@@ -15,7 +15,7 @@ func DescribeOutletOwner(m *observation.Machine) string {
 	if m.Known.OutletOwner == nil {
 		return ""
 	}
-	return fmt.Sprintf("its outlet %s has been shown to feed the machine of %s", m.Node.Power.Key(), m.Known.OutletOwner.NodeID())
+	return fmt.Sprintf("when a run switched on its outlet %s, the machine of %s booted", m.Node.Power.Key(), m.Known.OutletOwner.NodeID())
 }
 
 // outletOwnerHeld ignores the hold of a removal, because the outlet of a removed machine usually goes to its replacement.

@@ -202,7 +202,10 @@ func (r *Removal) look(ctx context.Context) (s situation, err error) {
 	}
 	r.lookAtVIPs(ctx, &s)
 	s.next, s.disks = r.lookAtNextBoot(ctx, s), r.lookAtDataDisks(ctx, s.Machine)
-	return s, ctx.Err()
+	if r.WipeDataDisks == "" {
+		s.disks.all.Skipped, err = r.findLeftDisks()
+	}
+	return s, cmp.Or(err, ctx.Err())
 }
 
 // consent returns what the person has allowed for the machine of a plan. disks are those of its data disks that a step wipes.

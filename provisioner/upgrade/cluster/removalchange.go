@@ -43,6 +43,9 @@ func (c *removalChange) Plan(ctx context.Context, _ upgrade.Survey) (upgrade.Pla
 	if r.Digest != "" && r.Digest != plan.Digest() {
 		return empty, nil, Refused("the plan has changed since it was confirmed, and nothing was wiped: review the plan again")
 	}
+	if err := r.notePending(s.disks.all); err != nil {
+		return empty, nil, err
+	}
 	c.planned = s
 	record := upgrade.Record{
 		Cluster: r.node.Cluster, Node: r.node.Name, Run: r.id, Host: s.Host, Role: s.Running.Role, State: upgrade.Pending,

@@ -3,10 +3,12 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/talos-provision/provision/internal/jobs/diskwipe"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -81,8 +83,38 @@ func (r *Removal) diskNotes(s situation) (notes []upgrade.Finding) {
 	return notes
 }
 
-func (r *Removal) reportSkipped(_ context.Context, s situation) error {
-	return r.diskJob().ReportSkipped(r.node, s.disks.all.Skipped)
+// notePending lists every disk in the history as not wiped until its wipe begins, because the removal may end before.
+func (r *Removal) notePending(all preflight.DataWipe) error {
+	disks := slices.Clone(all.Skipped)
+	for _, d := range all.Disks {
+		disks = append(disks, r.describePending(r.id, d, removalCommand(r.RemovalRequest)))
+	}
+	if len(disks) == 0 {
+		return nil
+	}
+	return r.live.State.NoteSkipped(r.node.Cluster, r.id, r.node.Name, disks)
+}
+
+func (r *Removal) describePending(run string, d store.DataDisk, command string) store.SkippedDisk {
+	return store.SkippedDisk{Node: r.node.Name, Disk: d, Reason: "was to be wiped by the removal " + run + ", which has not confirmed that", Command: command}
+}
+
+// findLeftDisks returns what an unfinished removal of the node has not wiped, so that a forgotten flag does not go unnoticed (I21).
+func (r *Removal) findLeftDisks() ([]store.SkippedDisk, error) {
+	history, err := r.live.State.History(r.node.Cluster)
+	i := slices.IndexFunc(history, func(p store.Past) bool {
+		return p.ID != r.id && p.Kind == string(upgrade.SoftwareRemoval) && p.Target == r.node.Name && (p.Wiped != nil || p.Outcome == store.PastDone)
+	})
+	if i < 0 || history[i].Outcome == store.PastDone {
+		return nil, err
+	}
+	left, again := history[i].Wiped.Skipped, r.RemovalRequest
+	for _, w := range history[i].Wiped.Disks {
+		if again.WipeDataDisks = w.Method; !w.Verified {
+			left = append(left, r.describePending(history[i].ID, w.Disk, removalCommand(again)))
+		}
+	}
+	return left, nil
 }
 
 // wipeStep returns the step that wipes some data disks in place.
