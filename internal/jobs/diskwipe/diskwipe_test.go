@@ -91,7 +91,7 @@ func TestI21TheHistorySaysWhetherAWipeWasVerified(t *testing.T) {
 			want := make([]store.WipedDisk, 0, len(c.verified))
 			for _, verified := range c.verified {
 				want = append(want, store.WipedDisk{
-					Node: "w-1", Disk: store.DataDisk{Path: "/dev/sdb", Serial: "ZC1", Size: disk.Size}, Method: "zeroes", Time: time.Now().Add(c.after), Verified: verified,
+					Node: "w-1", Disk: store.DataDisk{ID: "ZC1", Path: "/dev/sdb", Serial: "ZC1", Size: disk.Size}, Method: "zeroes", Time: time.Now().Add(c.after), Verified: verified,
 				})
 			}
 			got, _, err := zero(t, c.node)

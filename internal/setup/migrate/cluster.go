@@ -267,6 +267,9 @@ func (c *cluster) newFile(ctx context.Context, p machineconfig.Patch) *file {
 	}
 	f.level = protection.Of(ctx, f.path(), f.stored)
 	f.Protected = f.Protected || f.level == protection.Filter
+	if f.Protected && f.level == protection.Tracked && protection.FilterOf(ctx, f.path()) != "" { // its filter hides nothing
+		f.Protected = false
+	}
 	return f
 }
 

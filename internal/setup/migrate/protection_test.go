@@ -58,3 +58,16 @@ func TestI25DocumentsDoNotMoveOutOfTheirGitFilter(t *testing.T) {
 		t.Error(refusal)
 	}
 }
+
+func TestAPatchWhoseGitFilterHidesNothingStaysInGit(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "v1.13", files{"c/all/s.yaml": secretForBothRoles, ".gitattributes": "s.yaml filter=tidy\n", ".git/HEAD": "ref: refs/heads/main\n"})
+	clitest.RunGit(t, s.dir, "init")
+	clitest.RunGit(t, s.dir, "config", "filter.tidy.clean", "cat")
+	clitest.RunGit(t, s.dir, "add", "c/all/s.yaml")
+	for _, f := range s.migrate().Files {
+		if f.Protection != "" {
+			t.Errorf("%s has the protection %s", f.Path, f.Protection)
+		}
+	}
+}
