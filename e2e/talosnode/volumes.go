@@ -97,16 +97,7 @@ func (s *system) mountVolumes(cfg config.Config) {
 	})
 	for _, d := range s.blockDevices() {
 		modify(s, block.NewDiscoveredVolume(block.NamespaceName, d.name()), func(r *block.DiscoveredVolume) {
-			*r.TypedSpec() = block.DiscoveredVolumeSpec{DevPath: d.Path, DevicePath: d.sysfsPath(), Type: block.DeviceTypeDisk, Size: d.Size}
-			if d.CDROM {
-				r.TypedSpec().Name = "iso9660"
-			} else if member := s.disk().memberOf(d); member != nil && d.logicalVolume != "" {
-				r.TypedSpec().Name = member.VolumeFormat
-			} else if i := slices.IndexFunc(all, func(p Partition) bool { return p.Device() == d.PathTo }); i >= 0 {
-				r.TypedSpec().Name = all[i].Filesystem
-			} else if slices.ContainsFunc(all, func(p Partition) bool { return p.Disk == d.Path }) {
-				r.TypedSpec().Name = "gpt"
-			}
+			*r.TypedSpec() = block.DiscoveredVolumeSpec{DevPath: d.Path, DevicePath: d.sysfsPath(), Type: block.DeviceTypeDisk, Size: d.Size, Name: s.probeFormat(d, all)}
 		})
 	}
 	for _, p := range all {
@@ -134,6 +125,25 @@ func (s *system) mountVolumes(cfg config.Config) {
 			s.describeUserVolume(v, all)
 		}
 	}
+}
+
+// probeFormat returns what Talos finds at the beginning of a device, or "".
+func (s *system) probeFormat(d Device, all []Partition) string {
+	if d.CDROM {
+		return "iso9660"
+	}
+	if member := s.disk().memberOf(d); member != nil && d.logicalVolume != "" {
+		return member.VolumeFormat
+	}
+	for _, p := range all {
+		switch {
+		case p.Device() == d.PathTo:
+			return p.Filesystem
+		case p.Disk == d.Path:
+			return "gpt"
+		}
+	}
+	return ""
 }
 
 // describeUserVolume publishes a directory, which has no location, and the keys of an encrypted partition, which the
