@@ -39,9 +39,9 @@ func TestI16TheDisksOfAMirrorAreCheckedInItsPlace(t *testing.T) {
 		"volumes":              {members: `volume.size > 1u`, install: link, refusal: "whole disks"},
 		"another name":         {members: nvme, install: strings.Replace(link, "boot", "root", 1), refusal: "none of the node's disks"},
 		"Talos is elsewhere":   {members: nvme, install: link, more: []talos.Disk{{DevPath: "/dev/sdd", System: true}}, refusal: "would stay there"},
-		"another array":        {members: nvme, install: link, more: array("debian:0", "/dev/nvme0n1", "/dev/sda"), refusal: "wipe md --insecure /dev/md127"},
+		"another array":        {members: nvme, install: link, more: array("debian:0", "/dev/nvme0n1", "/dev/sda"), refusal: "md127 on /dev/nvme0n1 and /dev/sda"},
 		"other members":        {members: nvme, install: link, more: array("talos:boot", "/dev/sda", "/dev/sdb"), refusal: "does not match /dev/sda"},
-		"back to a plain disk": {members: nvme, install: `disk.serial == "S1"`, more: array("talos:boot", "/dev/nvme0n1", "/dev/nvme1n1"), refusal: "wipe md"},
+		"back to a plain disk": {members: nvme, install: `disk.serial == "S1"`, more: array("talos:boot", "/dev/nvme0n1", "/dev/nvme1n1"), refusal: "md127 on /dev/nvme0n1 and /dev/nvme1n1"},
 	} {
 		c := install(t, mirrorOf(tc.members)+"---\n"+ofKind("UnattendedInstallConfig", "provisioning:\n  diskSelector:\n    match: '"+tc.install+"'"))
 		disk, err := c.SelectDisk(append(theDisks(), tc.more...))

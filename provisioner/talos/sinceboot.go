@@ -42,9 +42,10 @@ var survivals = memo.Table[bool]{Keep: 365 * 24 * time.Hour, KeepFailure: time.M
 
 var errBeganLater = errors.New("the log does not show the failure at the boot")
 
-// hasSurvivedBoot is false if that cannot be told (I14).
+// hasSurvivedBoot is false if that cannot be told (I14). A boot does not excuse a broken manifest, because the cluster lacks its
+// objects however well the node works (I21).
 func (r *Running) hasSurvivedBoot(ctx context.Context, c *session, run controllerRun, h configHistory) bool {
-	if run.failures < persistentAttempts || run.isAPIOutage() {
+	if run.failures < persistentAttempts || run.isAPIOutage() || run.name == ManifestController {
 		return false
 	}
 	boot := cmp.Or(h.loaded, r.StatusChanged)
