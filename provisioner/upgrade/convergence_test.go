@@ -300,7 +300,7 @@ func TestAFailureSinceTheBootOnlyStopsTheUpgradeThatHasBroughtIt(t *testing.T) {
 				}
 			}
 			_, err := w.carryOut(func() (*upgrade.Runner, error) { return upgrade.New(o) })
-			if (err == nil) != tc.passes || (w.boxes["w-1"].installs > 0) != tc.passes {
+			if (err == nil) != tc.passes || (w.boxes["w-2"].installs > 0) != tc.passes {
 				t.Errorf("%s: the upgrade ended with %v", name, err)
 			}
 		})
