@@ -129,7 +129,7 @@ func (s Site) leases(a netip.Addr) bool {
 // LacksAddress reports whether the node is to be installed and has no address.
 func (n *Node) LacksAddress() bool { return n.IsPending() && n.IP == "" }
 
-// LikelyPool returns a range for the nodes without an address, or "". It leaves the first ten
+// LikelyPool returns a range for the nodes without an address and for later ones, or "". It leaves the first ten
 // addresses of the network to routers and the like.
 func (l *Layout) LikelyPool(site Site) string {
 	known, lacking := l.networks(site), l.Where((*Node).LacksAddress)
@@ -144,7 +144,25 @@ func (l *Layout) LikelyPool(site Site) string {
 	if len(free) < len(lacking) {
 		return ""
 	}
-	return fmt.Sprintf("%s-%s", free[0], free[len(free)-1])
+	return fmt.Sprintf("%s-%s", free[0], l.leaveRoom(free[len(free)-1], p.Network, site))
+}
+
+// spareAddresses is the room that a proposed range has for nodes that are discovered later.
+const spareAddresses = 50
+
+// leaveRoom returns the end of the spare addresses after last. They stop at the first one in use, because the
+// addresses of something else may begin there.
+func (l *Layout) leaveRoom(last netip.Addr, network netip.Prefix, site Site) netip.Addr {
+	used := l.used(site)
+	for range spareAddresses {
+		next := last.Next()
+		isBroadcast := !network.Contains(next.Next())
+		if isBroadcast || site.leases(next) || len(used.Uses(next)) > 0 {
+			break
+		}
+		last = next
+	}
+	return last
 }
 
 // RecordedPool returns the range that the inventory has for the cluster, or "".
