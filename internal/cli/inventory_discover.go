@@ -83,7 +83,7 @@ and need your decision, and the others were written.`,
 
 // addBMCFlags adds the flags that say which BMCs are asked, and how.
 func (f *discoverFlags) addBMCFlags(p *pflag.FlagSet) {
-	p.StringVar(&f.bmcs, "bmc", "", "BMCs: 10.0.0.0/28, a comma-separated list (host, host:port, https://host), or a file with one per line; prefix a host or network with ipmi:// to use IPMI")
+	p.StringVar(&f.bmcs, "bmc", "", "BMCs: 10.0.0.0/28, FIRST-LAST, a comma-separated list (host, host:port, https://host), or a file with one per line; prefix a host or network with ipmi:// to use IPMI")
 	p.Uint16Var(&f.port, "port", 443, "port for addresses that do not specify one")
 	p.StringVar(&f.username, "username", "", "BMC username")
 	p.StringVar(&f.passwordEnv, "password-env", "", "environment variable that holds the password")

@@ -37,10 +37,10 @@ type Target struct {
 	Endpoint string
 }
 
-// ParseTargets parses a set of BMCs: CIDR prefixes, hosts, host:port and https:// URLs, separated
+// ParseTargets parses a set of BMCs: CIDR prefixes, FIRST-LAST, hosts, host:port and https:// URLs, separated
 // by commas, or the name of a file with one item on each line. In a file, # begins a comment. port
 // is for addresses without one, and 0 means 443. The targets keep their order without duplicates.
-// With ipmi:// in front, a host or a prefix is asked by IPMI, and 443 means 623.
+// With ipmi:// in front, a host, a prefix or a range is asked by IPMI, and 443 means 623.
 // readFile is usually os.ReadFile, and isFile reports whether a file exists.
 func ParseTargets(spec string, port uint16, isFile func(string) bool, readFile func(string) ([]byte, error)) ([]Target, error) {
 	items := strings.Split(spec, ",")
@@ -91,6 +91,9 @@ func (t *targets) add(item string) error {
 	if strings.Contains(strings.TrimRight(rest, "/"), "/") && !strings.Contains(rest, "://") {
 		return t.addPrefix(rest, ipmi)
 	}
+	if first, last, isRange := cutRange(rest); isRange {
+		return t.addRange(first, last, ipmi)
+	}
 	endpoint, err := Endpoint(item, t.port)
 	if err != nil {
 		return err
@@ -117,18 +120,42 @@ func (t *targets) addPrefix(item string, ipmi bool) error {
 		return fmt.Errorf("%s has %s addresses, at most %d are scanned at once: use a smaller network", prefix, new(big.Int).Lsh(big.NewInt(1), uint(size)), maxTargets)
 	}
 	for a := prefix.Addr(); prefix.Contains(a); a = a.Next() {
-		address := a.String()
-		if ipmi && a.Is6() {
-			address = "[" + address + "]"
-		}
-		if ipmi {
-			address = ipmiPrefix + address
-		}
-		if err := t.add(address); err != nil {
+		if err := t.add(itemOf(a, ipmi)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// cutRange reads FIRST-LAST. Any other text with a hyphen may be a hostname.
+func cutRange(item string) (first, last netip.Addr, isRange bool) {
+	from, to, _ := strings.Cut(item, "-")
+	first, errFirst := netip.ParseAddr(from)
+	last, errLast := netip.ParseAddr(to)
+	return first, last, errFirst == nil && errLast == nil
+}
+
+func (t *targets) addRange(first, last netip.Addr, ipmi bool) error {
+	if first.BitLen() != last.BitLen() || last.Less(first) {
+		return fmt.Errorf("%s-%s is not a range: use a form like 10.0.0.2-10.0.0.6, with the lower address first", first, last)
+	}
+	for a := first; a.IsValid() && !last.Less(a); a = a.Next() {
+		if err := t.add(itemOf(a, ipmi)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// itemOf returns an address of a prefix or a range as if it were listed by itself.
+func itemOf(a netip.Addr, ipmi bool) string {
+	switch {
+	case !ipmi:
+		return a.String()
+	case a.Is6():
+		return ipmiPrefix + "[" + a.String() + "]"
+	}
+	return ipmiPrefix + a.String()
 }
 
 func (t *targets) append(target Target) error {

@@ -32,6 +32,12 @@ func TestTargets(t *testing.T) {
 		{"IPMI", "ipmi://10.0.0.8/31,IPMI://bmc-1:6230/,ipmi://fd00::/128", 0, []Target{
 			{"ipmi://10.0.0.8", "10.0.0.8:623"}, {"ipmi://10.0.0.9", "10.0.0.9:623"}, {"IPMI://bmc-1:6230", "bmc-1:6230"}, {"ipmi://[fd00::]", "[fd00::]:623"},
 		}},
+		{"a range, with its first and last", "10.0.0.255-10.0.1.1", 0, []Target{
+			{"10.0.0.255", "10.0.0.255:443"}, {"10.0.1.0", "10.0.1.0:443"}, {"10.0.1.1", "10.0.1.1:443"},
+		}},
+		{"a range over IPMI", "ipmi://fd00::1-fd00::2", 0, []Target{{"ipmi://[fd00::1]", "[fd00::1]:623"}, {"ipmi://[fd00::2]", "[fd00::2]:623"}}},
+		{"a range at the end of all addresses", "255.255.255.255-255.255.255.255", 0, []Target{{"255.255.255.255", "255.255.255.255:443"}}},
+		{"a hostname that begins with an address", "10.0.0.1-bmc.example", 0, []Target{{"10.0.0.1-bmc.example", "10.0.0.1-bmc.example:443"}}},
 		{"a port for those without", "10.0.0.1,10.0.0.2:443", 8443, []Target{{"10.0.0.1:8443", "10.0.0.1:8443"}, {"10.0.0.2:443", "10.0.0.2:443"}}},
 	} {
 		got, err := ParseTargets(tc.spec, tc.port, noFile, nil)
@@ -78,6 +84,9 @@ func TestTargetsThatAreRefused(t *testing.T) {
 		"https://10.0.0.1/x":    "path",
 		"10.0.0.1:0":            "port",
 		"10.0.0.1:70000":        "port",
+		"10.0.0.6-10.0.0.2":     "not a range",
+		"10.0.0.6-fd00::1":      "not a range",
+		"fd00::-fd01::":         "more than 65536",
 		"a b":                   "BMC address",
 		"1.0.0.0/16,2.0.0.0/32": "more than 65536",
 	} {
