@@ -173,6 +173,8 @@ func (r *configReader) value(n *yaml.Node, t reflect.Type, key string) {
 		r.mistake(n, "%s: %v", key, err)
 	case err != nil && strings.Contains(n.Value, "AGE-SECRET-KEY-"): // pasted in place of a recipient (I9)
 		r.mistake(n, "%s is a private age key: use a list of public keys, such as [age1…]", key)
+	case err != nil && t.Kind() == reflect.String && n.Kind == yaml.MappingNode: // as YAML reads a placeholder such as {pdu}
+		r.mistake(n, "%s is a mapping: expected text; if the braces are part of the text, quote it", key)
 	case err != nil, t.Kind() == reflect.Int && n.Tag == "!!float": // the library would cut off the fraction
 		r.mistake(n, "%s is %q: expected %s", key, n.Value, expects(t))
 	case t.Kind() == reflect.String && IsPath(key):

@@ -3,6 +3,7 @@ package settings_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -31,6 +32,17 @@ func TestRelativePathsAreSeenFromTheConfigurationWhereTheyAreNotThereOtherwise(t
 	want := []string{filepath.Join(dir, "nodes"), "new", "read.go", dir, filepath.Join(dir, "key.pub")}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("paths (-want +got):\n%s", diff)
+	}
+}
+
+func TestAPlaceholderWithoutQuotesIsToldToBeQuoted(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "provision.yaml")
+	writeFile(t, file, "powerDrivers:\n- on: [snmpset, -v1, {pdu}]\n")
+	_, err := settings.Load(file, settings.Overrides{})
+	const want = ":2:22: powerDrivers[0].on[2] is a mapping: expected text; if the braces are part of the text, quote it"
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("%v, want %q", err, want)
 	}
 }
 
