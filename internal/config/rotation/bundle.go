@@ -2,11 +2,14 @@ package rotation
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -87,21 +90,52 @@ var (
 func Parse(data []byte) (*Bundle, error) {
 	b := &Bundle{Bundle: secrets.Bundle{Clock: secrets.NewClock()}}
 	for document := range input.Documents(data) {
-		if document.Err != nil || document.Root.Decode(b) != nil {
-			return nil, ErrIncomplete
+		if document.Err != nil {
+			return nil, fmt.Errorf("%w: line %d is not valid YAML; %s", ErrIncomplete, document.Err.Line, cmp.Or(document.Err.Hint, "fix it"))
+		}
+		if err := document.Root.Decode(b); err != nil {
+			return nil, explainDecoding(err, document.Before)
 		}
 		break
 	}
 	if s := b.Secrets; s != nil && s.AESCBCEncryptionSecret != "" && s.SecretboxEncryptionSecret != "" {
 		return nil, ErrTwoEncryptions
 	}
-	if b.Validate(config.TalosVersionCurrent) != nil {
-		return nil, ErrIncomplete
+	if err := b.Validate(config.TalosVersionCurrent); err != nil {
+		return nil, explainValidation(err)
 	}
 	if b.Rotation != nil && !b.Rotation.valid() {
 		return nil, ErrState
 	}
 	return b, nil
+}
+
+// explainDecoding keeps only the place of a mistake, because the library quotes the value (I9). before is the number of lines
+// above the document.
+func explainDecoding(err error, before int) error {
+	if errors.As(err, new(base64.CorruptInputError)) {
+		return fmt.Errorf("%w: a certificate or key under certs is not valid base64", ErrIncomplete)
+	}
+	mistakes, found := errors.AsType[*yaml.TypeError](err)
+	if !found {
+		return ErrIncomplete
+	}
+	var line int
+	if _, err := fmt.Sscanf(mistakes.Errors[0], "line %d:", &line); err != nil {
+		return ErrIncomplete
+	}
+	return fmt.Errorf("%w: line %d has a repeated key or a value of the wrong type", ErrIncomplete, before+line)
+}
+
+// faultyKey matches a finding of Talos' validation without its cause, which may quote the value (I9).
+var faultyKey = regexp.MustCompile(`(one of \[[a-z., ]+\]|\b(cluster|secrets|trustdinfo|certs)[a-z8.]*) is (required|invalid)`)
+
+func explainValidation(err error) error {
+	faults := faultyKey.FindAllString(err.Error(), -1)
+	if len(faults) == 0 {
+		return ErrIncomplete
+	}
+	return fmt.Errorf("%w: %s", ErrIncomplete, strings.Join(faults, ", "))
 }
 
 func (s *State) valid() bool {

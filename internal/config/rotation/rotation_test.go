@@ -149,3 +149,23 @@ func TestARolloutIsOrderedOrRefusedByWhatEveryMemberAccepts(t *testing.T) {
 		}
 	}
 }
+
+func TestI9ABrokenBundleIsToldByLineOrKeyWithoutItsValues(t *testing.T) {
+	t.Parallel()
+	lacking, spoilt := newBundle(), newBundle()
+	lacking.TrustdInfo.Token = ""
+	lacking.Secrets.SecretboxEncryptionSecret = ""
+	spoilt.Certs.K8s.Crt = []byte("hunter2")
+	for text, want := range map[string]string{
+		"cluster:\n\tid: hunter2\n":          ": line 2 is not valid YAML; fix this line or the one above it; indent with spaces, not tabs",
+		"---\ncluster: {}\ncerts: hunter2\n": ": line 3 has a repeated key or a value of the wrong type",
+		"certs: {os: {crt: hunter2}}\n":      ": a certificate or key under certs is not valid base64",
+		string(must(lacking.Marshal())):      ": one of [secrets.secretboxencryptionsecret, secrets.aescbcencryptionsecret] is required, trustdinfo.token is required",
+		string(must(spoilt.Marshal())):       ": certs.k8s is invalid",
+	} {
+		_, err := rotation.Parse([]byte(text))
+		if !errors.Is(err, rotation.ErrIncomplete) || err.Error() != rotation.ErrIncomplete.Error()+want {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
