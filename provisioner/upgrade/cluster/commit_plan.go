@@ -153,7 +153,7 @@ func withoutForeignText(plan upgrade.Plan) upgrade.Plan {
 	codesOf := func(found []upgrade.Finding) []upgrade.Finding {
 		codes := make([]upgrade.Finding, 0, len(found))
 		for _, f := range found {
-			plain := upgrade.Find(f.Code, f.Node, "%s", strings.ReplaceAll(string(f.Code), "-", " "))
+			plain := upgrade.Find(f.Code, f.Node, "%s", f.Code)
 			if f.Code == upgrade.CodeConfigUnknown {
 				plain.Text = f.Text // it is from proposedConfigs
 			}

@@ -33,3 +33,14 @@ func TestI9ThePlanOfACommitQuotesNoNodeAndNoCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestThePlanOfACommitNamesAnObstacleOnce(t *testing.T) {
+	t.Parallel()
+	for code, want := range map[upgrade.Code]string{upgrade.CodeUnreachable: "n1: unreachable", upgrade.CodeNotReady: "n1: node-not-ready"} {
+		plan := withoutForeignText(upgrade.Plan{Findings: []upgrade.Finding{upgrade.Find(code, "n1", "no route")}})
+		got, _, _ := strings.Cut(Explain(plan), " -> ")
+		if got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}

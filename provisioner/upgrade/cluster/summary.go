@@ -18,7 +18,11 @@ func Summary(plan upgrade.Plan) web.Rollout {
 		Reboots: plan.Reboots, EstimatedMinutes: plan.EstimatedMinutes, Snapshot: plan.Snapshot, Opens: plan.Opens,
 	}
 	for _, o := range r.Findings {
-		r.Obstacles = append(r.Obstacles, fmt.Sprintf("%s (%s) -> %s", o.Text, o.Code, o.Hint))
+		text := o.Text
+		if text != o.Code && text != shorten(o.Nodes)+": "+o.Code { // the plan of an untrusted commit has only the code
+			text = fmt.Sprintf("%s (%s)", text, o.Code)
+		}
+		r.Obstacles = append(r.Obstacles, text+" -> "+o.Hint)
 	}
 	differing := plan.Differing()
 	for _, n := range plan.Nodes {

@@ -63,6 +63,9 @@ func (r *Runner) nodeFindings(m machine, stops []upgrade.Version) []upgrade.Find
 // talosFindings reports a Talos that cannot run a version on the way. A Talos that is newer than the library may also be
 // why the components are unknown, and with them the way.
 func (r *Runner) talosFindings(m machine, stops []upgrade.Version) []upgrade.Finding {
+	if !m.Running.Reached { // its Talos is unknown, and its absence blocks the run already
+		return nil
+	}
 	if m.err != nil && len(stops) == 0 {
 		stops = []upgrade.Version{r.o.Target}
 	}

@@ -130,6 +130,10 @@ func TestWhatSpeaksAgainstAnUpgradeOfKubernetes(t *testing.T) {
 		{"an older target", "v1.34.0", nil, fakeAPI{}, upgrade.CodeKubernetesDowngrade, "newer than v1.34.0"},
 		{"an old Talos", "v1.36.3", func(s *survey) { s.machines[2].Running.Version = "v1.11.6" }, fakeAPI{}, upgrade.CodeTalosUnsupported, "1.36.3"},
 		{"a node that does not tell", "v1.36.3", func(s *survey) { s.machines[2].err = errors.New("no role") }, fakeAPI{}, upgrade.CodeComponentsUnknown, "no role"},
+		{"a dead node", "v1.36.3", func(s *survey) {
+			s.machines[2].Running, s.machines[2].specs = talos.Running{Err: errors.New("no route")}, nil
+			s.Machines[2] = s.machines[2].Machine
+		}, fakeAPI{}, upgrade.CodeUnreachable, "no route"},
 		{"an image without a version", "v1.36.3", func(s *survey) {
 			s.machines[0].specs[talos.Scheduler] = talos.ComponentSpec{Image: "registry.k8s.io/kube-scheduler@sha256:ab"}
 		}, fakeAPI{}, upgrade.CodeComponentImage, "@sha256:ab"},
