@@ -64,7 +64,7 @@ const (
 	CodeContainer        Code = "container"                  // the change needs a reboot, which Talos refuses in container mode
 	CodePath             Code = "path"                       // the target is more than one minor version away; the message lists the intermediate versions
 	CodePatchFirst       Code = "patch-first"                // the target belongs to the next minor version, and there is a newer patch of the current one
-	CodePathUnknown      Code = "path-unknown"               // no release is known of a minor version between the node and the target
+	CodePathUnknown      Code = "path-unknown"               // no release is known of a minor version between the node and the target, or the public Image Factory lacks the target
 	CodeReleasesBuiltIn  Code = "releases-built-in"          // the Image Factory could not be queried, so the intermediate versions come from a built-in list; the message says how old the list is
 	CodeReleasesKept     Code = "releases-kept"              // the Image Factory could not be queried, so the intermediate versions come from the last list that it returned; the message says how old the list is
 	CodeDowngrade        Code = "downgrade"                  // the node runs a newer version than the target
@@ -196,7 +196,7 @@ var reasons = map[Code]reason{
 	CodeContainer:        {ScopeRun, kinds.ContainerHint.String()},
 	CodePath:             {ScopeRun, "upgrade to each intermediate version with --to, or through all of them with --stops"},
 	CodePatchFirst:       {ScopeNote, "use --stops to install that patch first"},
-	CodePathUnknown:      {ScopeRun, "specify each intermediate version with --to; the Image Factory lists its versions under /versions"},
+	CodePathUnknown:      {ScopeRun, "correct the target, or specify each intermediate version with --to; the Image Factory lists its versions under /versions"},
 	CodeReleasesBuiltIn:  {ScopeNote, "compare the intermediate versions with the Image Factory's list under /versions; if that has newer ones, specify each with --to"},
 	CodeReleasesKept:     {ScopeNote, "there may be newer patches; to use them, let this host reach the Image Factory (assets.factory)"},
 	CodeDowngrade:        {ScopeRun, "choose a version that is not older than that of any node, or downgrade the nodes with --downgrade"},

@@ -228,6 +228,7 @@ func (u *Upgrade) plan(ctx context.Context) (upgrade.Plan, error) {
 	u.checkSnapshotStorage(ctx, options, &plan)
 	plan.Findings = append(plan.Findings, u.effects.findings()...)
 	if u.kind().Version == rollout.TalosVersion {
+		plan.Findings = append(plan.Findings, checkReleased(u.Factory, options, plan)...)
 		err = u.addUnapplied(ctx, &plan)
 	}
 	return plan, err

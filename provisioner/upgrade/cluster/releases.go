@@ -8,10 +8,12 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/pxe/assets"
 )
 
 const (
@@ -38,6 +40,32 @@ func (u *Upgrade) releases(ctx context.Context) (releases []upgrade.Version, kep
 		u.Log.InfoContext(ctx, "no cached version list; using the built-in list", "error", err)
 	}
 	return releases, kept
+}
+
+// checkReleased refuses a patch that does not exist yet. Only the public Image Factory's current list shows that, and only for
+// nodes that pull from there: any other list may be outdated, and any other registry may have builds of its own.
+func checkReleased(factory string, o upgrade.Options, plan upgrade.Plan) []upgrade.Finding {
+	target := plan.Target
+	isCurrent := strings.TrimSuffix(factory, "/") == assets.DefaultFactory && o.ReleasesKept.IsZero()
+	isInUse := plan.Continues != "" || slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool { return n.Version == target })
+	if !isCurrent || isInUse || target.Pre != "" || !slices.ContainsFunc(plan.Nodes, pullsFromPublicFactory) {
+		return nil
+	}
+	patches := slices.DeleteFunc(slices.Clone(o.Releases), func(v upgrade.Version) bool { return v.Major != target.Major || v.Minor != target.Minor })
+	if len(patches) == 0 {
+		return nil
+	}
+	newest := slices.MaxFunc(patches, upgrade.Version.Compare)
+	if target.Compare(newest) <= 0 {
+		return nil
+	}
+	f := upgrade.Find(upgrade.CodePathUnknown, "", "the Image Factory has no Talos %s: the newest patch is %s", target, newest)
+	f.Hint = "correct talosVersion or --to"
+	return []upgrade.Finding{f}
+}
+
+func pullsFromPublicFactory(n upgrade.PlanNode) bool {
+	return n.Action == upgrade.ActionUpgrade && strings.HasPrefix(n.Image, upgrade.DefaultRegistry+"/")
 }
 
 func keepReleases(file string, releases []upgrade.Version) error {
