@@ -50,13 +50,16 @@ func (r *Running) hasSurvivedBoot(ctx context.Context, c *session, run controlle
 	}
 	boot := cmp.Or(h.loaded, r.StatusChanged)
 	key := memo.KeyOf(r.Host, boot.String(), r.Stage, strconv.FormatBool(r.Ready), run.name, run.message)
-	survived, _ := survivals.Get(key, func() (bool, error) {
+	survived, err := survivals.Get(key, func() (bool, error) {
 		log, err := readLog(ctx, c, "controller-runtime", -1)
 		if err == nil && !failsSinceBoot(log, run.name, h, r.Ready) {
 			err = errBeganLater
 		}
 		return err == nil, err
 	})
+	if err != nil && !errors.Is(err, errBeganLater) { // one probe that has timed out must not fail those of the next minute
+		survivals.Forget(key)
+	}
 	return survived
 }
 

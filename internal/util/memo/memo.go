@@ -57,6 +57,13 @@ func (t *Table[V]) Get(key Key, work func() (V, error)) (V, error) {
 	return e.result()
 }
 
+// Forget drops the result for a key.
+func (t *Table[V]) Forget(key Key) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.entries, key)
+}
+
 func (t *Table[V]) finish(e *entry[V], err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
