@@ -5,10 +5,15 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	effective "github.com/talos-provision/provision/internal/config/canonical"
 )
 
 // A value of a change is a fingerprint with one of these prefixes.
 const setsPrefix, removesPrefix = "+", "-"
+
+// effectivePrefix tells a key of the canonical form from the same key as it is written.
+const effectivePrefix = "effective\x00"
 
 // keyedScalar is a scalar of a document. The items of a list have no index, so that a new item changes no other.
 type keyedScalar struct {
@@ -47,30 +52,55 @@ func scalarKey(id documentID, path ...string) string {
 	return strings.Join(append([]string{id.kind, id.name}, path...), "\x00")
 }
 
-// Values returns a fingerprint of each scalar that the change sets or removes. They may be stored, like those of
-// Config.Fingerprint. A change of order alone has none.
-func (d Drift) Values() (values []string) {
+// Values returns a fingerprint of each effective scalar that the change sets or removes, so that another spelling of a value
+// is the same value (I19). They may be stored, like those of Config.Fingerprint. A change that only moves settings has those
+// of the written keys, and a change of order alone has none.
+func (d Drift) Values() []string {
 	if d.compared == nil {
 		return nil
 	}
-	sum := d.compared.key.sum
-	for _, one := range d.compared.written {
+	if values := d.compared.fingerprintValues(findEffectiveDifferences(d.compared.running, d.Whole)); len(values) > 0 {
+		return values
+	}
+	return d.compared.fingerprintValues(d.compared.written)
+}
+
+// findEffectiveDifferences does not resolve selectors, because AsksFor has no hardware to do the same.
+func findEffectiveDifferences(running, wanted Config) (found []difference) {
+	before, errBefore := effective.Of(running.Data(), effective.Hardware{})
+	after, errAfter := effective.Of(wanted.Data(), effective.Hardware{})
+	if errBefore != nil || errAfter != nil {
+		return nil
+	}
+	for _, c := range (comparison{before: side{form: before}}).changesTo(after) {
+		if !c.Inherent && !slices.Contains(c.Path, effective.Order) {
+			found = append(found, difference{place: place{c.Kind, c.Path}, name: c.Name, before: c.Before, after: c.After, implied: true})
+		}
+	}
+	return found
+}
+
+func (c *compared) fingerprintValues(differences []difference) (values []string) {
+	for _, one := range differences {
 		key := scalarKey(one.id(), one.path...)
+		if one.implied {
+			key = effectivePrefix + key
+		}
 		before, after := appendScalars(nil, key, false, one.before), appendScalars(nil, key, false, one.after)
 		replaced := map[string]bool{}
 		for _, l := range after {
 			if !slices.Contains(before, l) {
-				values, replaced[l.key] = append(values, setsPrefix+sum(l.setting())), true
+				values, replaced[l.key] = append(values, setsPrefix+c.key.sum(l.setting())), true
 			}
 		}
 		for _, l := range before {
 			if !replaced[l.key] && !slices.Contains(after, l) {
-				values = append(values, removesPrefix+sum(l.presence()))
+				values = append(values, removesPrefix+c.key.sum(l.presence()))
 			}
 		}
 	}
 	slices.Sort(values)
-	return d.compared.wanted.AsksFor(slices.Compact(values))
+	return c.wanted.AsksFor(slices.Compact(values))
 }
 
 // AsksFor returns those of some Drift.Values that the config still sets or removes. One whose key it no longer has cannot
@@ -79,10 +109,14 @@ func (c Config) AsksFor(values []string) []string {
 	if len(values) == 0 {
 		return nil
 	}
+	form, err := effective.Of(c.Data(), effective.Hardware{})
+	if err != nil && len(c.Data()) > 0 {
+		return values
+	}
 	documents, _ := documentsOf(c.Data()) // Parse has read it
 	keys, has := tree(documents).fingerprintKeys().usedIn(values), map[string]bool{}
-	add := func(d document) {
-		for _, l := range appendScalars(nil, scalarKey(d.id()), false, d.root) {
+	add := func(key string, root *yaml.Node) {
+		for _, l := range appendScalars(nil, key, false, root) {
 			for _, k := range keys {
 				has[k.sum(l.setting())], has[k.sum(l.presence())] = true, true
 			}
@@ -92,13 +126,16 @@ func (c Config) AsksFor(values []string) []string {
 		sum, sets := strings.CutPrefix(value, setsPrefix)
 		return has[strings.TrimPrefix(sum, removesPrefix)] != sets && (!sets || c.hasKeyOf(value, keys))
 	}
+	for _, d := range form {
+		add(effectivePrefix+scalarKey(documentID{kind: d.Kind, name: d.Name}), d.Root)
+	}
 	for _, d := range documents {
-		add(d)
+		add(scalarKey(d.id()), d.root)
 	}
 	if slices.ContainsFunc(values, isDropped) { // it may only be spelled differently, such as 60s for 1m0s
 		for _, d := range documents {
 			d, _ = d.normalized()
-			add(d)
+			add(scalarKey(d.id()), d.root)
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(values), isDropped)
