@@ -173,7 +173,8 @@ func list(ctx context.Context, owner Owner, from storage, encrypted bool) ([]Sna
 	var all []Snapshot
 	for name, size := range sizes {
 		if s, ours := parseName(name); ours && s.Encrypted == encrypted {
-			s.Location, s.Size, s.Ownership, s.storage = from.location(name), size, owner.classify(s.clusterID), from
+			s.Location, s.Size, s.Ownership, s.storage = from.location(name), size, owner.classify(s), from
+			s.OtherMachines = !owner.hasMachineOf(s)
 			all = append(all, s)
 		}
 	}
@@ -189,12 +190,15 @@ func byProgress(a, b Snapshot) int {
 // newestFirst orders each series byProgress, and merges the series by time. A series has one ID and one folder: the
 // generations of another may have been counted without seeing it.
 func newestFirst(all []Snapshot) []Snapshot {
-	type series struct{ clusterID, folder string }
+	type series struct{ clusterID, folder, machines string }
 	slices.SortFunc(all, byProgress)
 	// A snapshot ranks with the latest plausible time of its series so far, so the stable sort keeps the series' order.
 	latest, rank := map[series]time.Time{}, map[string]time.Time{}
 	for _, s := range slices.Backward(all) {
-		key := series{s.clusterID, s.storage.location("")}
+		key := series{clusterID: s.clusterID, folder: s.storage.location("")}
+		if s.OtherMachines {
+			key.machines = s.machines
+		}
 		if s.Taken.After(latest[key]) && !s.fromFuture() {
 			latest[key] = s.Taken
 		}

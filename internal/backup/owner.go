@@ -5,9 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+
+	"cmp"
 
 	"github.com/talos-provision/provision/internal/backup/etcdsnapshot"
 	"github.com/talos-provision/provision/internal/cluster/live"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/inventory"
 )
 
 // Owner is the cluster of a Repository, as far as the state knows it.
@@ -17,6 +22,8 @@ type Owner struct {
 	FormerNames []string
 	// Others are the IDs of the state's other clusters.
 	Others []string
+	// Machines are the tags of its control planes. A copy of the cluster has the same ID, and other machines.
+	Machines []string
 }
 
 // OwnerOf returns the function that New needs for a cluster. It reads the state and the cluster's secrets.
@@ -30,7 +37,7 @@ func OwnerOf(c *live.Cluster) func() (Owner, error) {
 		if err != nil {
 			return Owner{}, fmt.Errorf("read the cluster records: %w", err)
 		}
-		owner := Owner{ID: own.ID, FormerNames: own.FormerNames}
+		owner := Owner{ID: own.ID, FormerNames: own.FormerNames, Machines: tagMachines(c.LikelyControlPlanes())}
 		for _, other := range all {
 			if other.ID != own.ID {
 				owner.Others = append(owner.Others, other.ID)
@@ -40,25 +47,51 @@ func OwnerOf(c *live.Cluster) func() (Owner, error) {
 	}
 }
 
+// A name has at most maxTags tags of machines, each of tagLength hex digits.
+const maxTags, tagLength = 3, 6
+
+func tagMachines(nodes []inventory.Node) []string {
+	tags := make([]string, 0, len(nodes))
+	for _, n := range nodes {
+		identity := cmp.Or(n.BoardSerial, n.UUID, n.Serial, n.NodeID, strings.Join(n.MACs, " "), n.Name)
+		tags = append(tags, record.Fingerprint(strings.ToLower(identity))[:tagLength])
+	}
+	return tags
+}
+
+// formatMachines returns the tags for the name of a snapshot.
+func (o Owner) formatMachines() string {
+	tags := o.Machines[:min(len(o.Machines), maxTags)]
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(tags))), "_")
+}
+
+// hasMachineOf is true unless all control planes of a snapshot are known to be others.
+func (o Owner) hasMachineOf(s Snapshot) bool {
+	if s.machines == "" || len(o.Machines) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(o.Machines, func(tag string) bool { return strings.Contains(s.machines, tag) })
+}
+
 // Ownership says whose ID the name of a snapshot has.
 type Ownership string
 
 const (
-	// Own snapshots have the cluster's ID. Only they count for the schedule and for retention.
+	// Own snapshots have the cluster's ID, and one of its machines. Only they count for the schedule and for retention.
 	Own Ownership = "own"
 	// Foreign snapshots have the ID of another cluster in the state.
 	Foreign Ownership = "foreign"
-	// Unknown snapshots have no ID, or one that another site or a lost state has given. They may be the cluster's.
+	// Unknown snapshots have no ID, or one that another site or a lost state has given, or are of other machines. They may be the cluster's.
 	Unknown Ownership = "unknown"
 )
 
-func (o Owner) classify(clusterID string) Ownership {
+func (o Owner) classify(s Snapshot) Ownership {
 	switch {
-	case clusterID == "":
+	case s.clusterID == "":
 		return Unknown
-	case clusterID == o.ID:
+	case s.clusterID == o.ID && o.hasMachineOf(s):
 		return Own
-	case slices.Contains(o.Others, clusterID):
+	case slices.Contains(o.Others, s.clusterID):
 		return Foreign
 	}
 	return Unknown

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/talos-provision/provision/inventory"
 )
 
 const blue, green = "b10eb10eb10eb10e", "0123456789abcdef"
@@ -44,12 +46,30 @@ func (r keyed) saveQuietly(raftIndex uint64, text string) Saved {
 
 // ownershipCases each get an empty storage with keep: 2.
 var ownershipCases = map[string]func(*testing.T, keyed){
+	"a restore drill neither replaces the default nor prunes": func(t *testing.T, r keyed) {
+		t.Helper()
+		on := func(first, second string) keyed {
+			return r.as("prod", Owner{ID: blue, Machines: tagMachines([]inventory.Node{{Serial: first}, {Serial: second}})})
+		}
+		prod, drill := on("A", "B"), on("X", "Y")
+		last := prod.save(10, "prod 1")
+		for i, text := range []string{"drill 1", "drill 2", "drill 3"} {
+			drill.saveQuietly(uint64(100+i), text)
+		}
+		prod.defaultsTo("prod 1")
+		prod.schedulesFrom(last.Taken)
+
+		repaired := on("C", "B")
+		repaired.saveQuietly(11, "prod 2")
+		repaired.saveQuietly(12, "prod 3")
+		repaired.holds("prod 3", "prod 2", "drill 3", "drill 2")
+	},
 	"after a swap each cluster has its own": func(t *testing.T, r keyed) {
 		t.Helper()
 		prod := r.as("prod", Owner{ID: blue})
 		prod.save(1, "blue 1")
 		last := prod.save(2, "blue 2")
-		old, prod := r.as("old", Owner{blue, []string{"prod"}, []string{green}}), r.as("prod", Owner{green, []string{"green"}, []string{blue}})
+		old, prod := r.as("old", Owner{ID: blue, FormerNames: []string{"prod"}, Others: []string{green}}), r.as("prod", Owner{ID: green, FormerNames: []string{"green"}, Others: []string{blue}})
 		old.schedulesFrom(last.Taken)
 		prod.schedulesFrom(time.Time{})
 		if _, err := prod.read(""); !errors.Is(err, ErrNotFound) {
@@ -162,7 +182,7 @@ func TestI22PlainSnapshotsBelongToTheIDToo(t *testing.T) {
 	prod.save(1, "green 1")
 	prod.save(2, "green 2")
 	prod.holds("green 2", "without an ID")
-	newKeyed(t, Config{Folder: t.TempDir(), Keep: 1}, plain, "old").as("old", Owner{blue, []string{"prod"}, []string{green}}).holds("blue", "without an ID")
+	newKeyed(t, Config{Folder: t.TempDir(), Keep: 1}, plain, "old").as("old", Owner{ID: blue, FormerNames: []string{"prod"}, Others: []string{green}}).holds("blue", "without an ID")
 }
 
 func TestAnUnreadableFormerFolderStopsNoBackupAndIsNotTakenForEmpty(t *testing.T) {

@@ -42,7 +42,7 @@ func checkFormerCA(ctx context.Context, cluster *live.Cluster, location string, 
 		return err
 	}
 	named, _ := parseName(path.Base(location))
-	ownership := owner.classify(named.clusterID)
+	ownership := owner.classify(Snapshot{clusterID: named.clusterID}) // a cluster may be restored on other machines
 	bundle, unread := BundleOf(cluster)
 	if ownership != Foreign && hasRetiredCA(bundle, c, accepted) { // another cluster may have begun with the same secrets
 		return nil

@@ -93,6 +93,7 @@ func (r *Repository) next(owner Owner, last Snapshot, from Source) Snapshot {
 	}
 	if s.Encrypted {
 		s.Generation, s.raftIndex = last.Generation, cmp.Or(from.RaftIndex, last.raftIndex)
+		s.machines = owner.formatMachines()
 		s.beforeRollout = from.beforeRollout && s.clean() // a plain folder has no schedule
 	}
 	if s.raftIndex < last.raftIndex {

@@ -20,11 +20,15 @@ type Snapshot struct {
 	// plain snapshot.
 	Generation int
 	Ownership  Ownership
+	// OtherMachines means that its name has none of the cluster's control planes.
+	OtherMachines bool
 	// Alarm is the gravest alarm that etcd had, or "" for a clean snapshot. A restore brings it back.
 	Alarm string
 
 	// clusterID is "" in a name from before clusters had IDs.
 	clusterID string
+	// machines has the tags of the control planes. It is "" in a plain snapshot, and in those of earlier releases.
+	machines  string
 	raftIndex uint64
 	// beforeRollout is only set if it is encrypted and clean.
 	beforeRollout bool
@@ -35,7 +39,7 @@ type Snapshot struct {
 // A name has all that retention needs, so that it works without the private key and without the state. Plain snapshots
 // have neither a generation nor a Raft index.
 var (
-	snapshotName = regexp.MustCompile(`^etcd-(\d{8}T\d{6}\.\d{3}Z)(?:-([0-9a-f]{16}))?(?:-g(\d{1,9})-i(\d{1,19}))?(?:-(nospace|corrupt)|-(rollout))?\.snapshot(?:\.age)?$`)
+	snapshotName = regexp.MustCompile(`^etcd-(\d{8}T\d{6}\.\d{3}Z)(?:-([0-9a-f]{16}))?(?:-m([0-9a-f_]{6,20}))?(?:-g(\d{1,9})-i(\d{1,19}))?(?:-(nospace|corrupt)|-(rollout))?\.snapshot(?:\.age)?$`)
 	// ownUpload matches the start of the names that this package writes, also with the dot of a temporary file.
 	ownUpload = regexp.MustCompile(`^\.?(?:etcd|remains)-(\d{8}T\d{6}\.\d{3}Z)`)
 )
@@ -53,6 +57,9 @@ func (s Snapshot) fileName() string {
 	name := "etcd-" + stamp(s.Taken)
 	if s.clusterID != "" {
 		name += "-" + s.clusterID
+	}
+	if s.machines != "" {
+		name += "-m" + s.machines
 	}
 	extension := ".snapshot"
 	if s.Encrypted {
@@ -73,10 +80,10 @@ func parseName(name string) (Snapshot, bool) {
 	if parts == nil {
 		return Snapshot{}, false
 	}
-	s := Snapshot{Name: name, clusterID: parts[2], Encrypted: parts[3] != "", Alarm: strings.ToUpper(parts[5]), beforeRollout: parts[6] != ""}
+	s := Snapshot{Name: name, clusterID: parts[2], machines: parts[3], Encrypted: parts[4] != "", Alarm: strings.ToUpper(parts[6]), beforeRollout: parts[7] != ""}
 	s.Taken, _ = time.Parse(stampLayout, parts[1]) // an error fails the comparison below
-	s.Generation, _ = strconv.Atoi(parts[3])
-	s.raftIndex, _ = strconv.ParseUint(parts[4], 10, 64)
+	s.Generation, _ = strconv.Atoi(parts[4])
+	s.raftIndex, _ = strconv.ParseUint(parts[5], 10, 64)
 	return s, s.fileName() == name
 }
 

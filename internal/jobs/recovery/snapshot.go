@@ -115,6 +115,10 @@ func (r *Restore) checkNewerSnapshots(ctx context.Context, chosen web.RestoreSna
 			err = backup.CheckOwner(ctx, r.cluster, s.Location, contents)
 		}
 		switch {
+		case err == nil && s.OtherMachines:
+			text := fmt.Sprintf("%s is newer than %s, but was taken on other control planes", s.Name, filepath.Base(chosen.Location))
+			hint := fmt.Sprintf("if those were a restore drill's, pass --snapshot %s; if you have replaced them, pass --snapshot %s", filepath.Base(chosen.Location), s.Name)
+			return []web.Obstacle{obstacle(codeSnapshotAmbiguous, "", text, hint)}, nil
 		case err == nil:
 			text := fmt.Sprintf("%s is newer than %s, and also has this cluster's Kubernetes CA", s.Name, filepath.Base(chosen.Location))
 			return []web.Obstacle{obstacle(codeSnapshotAmbiguous, "", text, "choose one, such as with --snapshot "+s.Name)}, nil
