@@ -32,6 +32,8 @@ const rotatedBundle = "generated/secrets.yaml"
 type rotationSite struct {
 	*operator
 	encrypted bool
+	// keyboard is the input of the commands, or nil.
+	keyboard io.Reader
 	// first is the bundle before any rotation.
 	first *rotation.Bundle
 }
@@ -90,6 +92,7 @@ func (s *rotationSite) launch(args ...string) (_ *os.Process, wait func() result
 	command := exec.CommandContext(ctx, os.Args[0], slices.Concat([]string{"cluster", "rotate", "prod", "--yes", "--single-node", "--config", s.ConfigFile()}, args)...)
 	var out, errOut bytes.Buffer
 	command.Env, command.Stdout, command.Stderr = slices.Concat(os.Environ(), s.env, []string{asProvision + "=1"}), &out, &errOut
+	command.Stdin = s.keyboard
 	if testing.Verbose() {
 		s.t.Logf("rotate %q", args)
 		live := s.t.Output()

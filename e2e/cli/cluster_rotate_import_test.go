@@ -191,7 +191,7 @@ func TestI24ADaemonFollowsARotationAndShowsHowToFinishIt(t *testing.T) {
 	text, _ := b.Marshal() // an empty bundle fails the next step
 	put(t, s.Fleet, bundle, string(text))
 	d.untilCondition("out of sync", func(c web.Condition) bool { return c.Has(web.BlockerOutOfSync) })
-	s.provision("cluster", "health").says(t, exitFailed, "pass accept", "`provision cluster rotate prod`")
+	s.provision("cluster", "health").says(t, exitFailed, "pass 1 of 3", "`provision cluster rotate prod`")
 	s.provision("cluster", "rotate", "--from-cluster", "--yes").says(t, exitRefused, "unfinished rotation")
 	reinstall := []string{"install", "--node", "node-02", "--reinstall", "node-02", "--yes"}
 	s.provision(reinstall...).says(t, exitRefused, "trustd token", "`provision cluster rotate prod`")

@@ -276,16 +276,26 @@ talos:
 	d := launchDaemon(t, s.Fleet, s.env...)
 	d.until("the first comparison", func() bool { return d.isEqual(2) })
 
-	for _, pass := range []rotation.Pass{rotation.Accept, rotation.Use, rotation.Drop} {
-		before := sent()
-		s.rotate(exitRefused).says(t, exitRefused, "commit")
-		s.wantPass(pass)
-		d.stays("a stage waits for its commit", func() bool { return sent() == before })
-		d.afterEdit(commit)
-		d.until("the pass "+string(pass), func() bool { return sent() > before && d.isEqual(2) })
+	before := sent()
+	s.rotate(exitRefused).says(t, exitRefused, "pass 1 of 3", "git commit")
+	d.stays("a stage waits for its commit", func() bool { return sent() == before })
+	terminal, err := os.Open("/dev/ptmx")
+	if err != nil {
+		t.Fatal(err)
 	}
+	defer func() { _ = terminal.Close() }()
+	s.keyboard = terminal
 	_, wait := s.launch()
-	wait()
+	for _, pass := range rotation.Passes {
+		s.wantPass(pass)
+		stage := textOf(t, filepath.Join(dir, rotatedBundle))
+		commit()
+		d.until("the end of "+pass.Describe(), func() bool { return textOf(t, filepath.Join(dir, rotatedBundle)) != stage })
+	}
+	done := wait()
+	if done.says(t, exitDone, "pass 3 of 3"); strings.Contains(done.out+done.err, "refused (") {
+		t.Errorf("a step reads as an error: %+v", done)
+	}
 	d.afterEdit(commit)
 	next := s.bundle()
 	s.wantOnly(next, s.first.Value)
@@ -306,7 +316,7 @@ func TestARotationThatIsInterruptedBetweenItsPassesSaysHowToGoOn(t *testing.T) {
 	s := newRotationSite(t, fleet.Config{}, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	errOut := &watcher{see: `pass "accept"`, then: cancel}
+	errOut := &watcher{see: "pass 1 of 3 (accept) of the rotation", then: cancel}
 	args := []string{"cluster", "rotate", "prod", "--secrets", "talos-ca", "--yes", "--single-node", "--config", s.ConfigFile()}
 	status := cli.Run(ctx, args, cli.Caller{Out: io.Discard, ErrOut: errOut})
 	s.wantPass(rotation.Accept)

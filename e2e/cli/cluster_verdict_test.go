@@ -79,7 +79,7 @@ func TestI23AFullEtcdIsUnhealthyEverywhereUntilThePrintedRemedyHasRun(t *testing
 		t.Errorf("cluster health says:\n%s%s", checked.out, checked.err)
 	}
 	status, plan := s.provision("status"), s.provision("reboot", "--cluster", "prod", "--dry-run")
-	status.says(t, exitDone, "NOSPACE", "Cluster prod is Unhealthy; etcd has 1.9 GiB of 2.0 GiB (300 MiB in use)")
+	status.says(t, exitDone, "NOSPACE", "prod is Unhealthy", "etcd has 1.9 GiB of 2.0 GiB (300 MiB in use)")
 	plan.says(t, exitRefused, "etcd-alarm", "provision cluster defrag prod")
 	for _, drift := range []string{"drift", "OutOfSync", "out of sync"} {
 		if said := status.out + plan.out + plan.err; strings.Contains(said, drift) {

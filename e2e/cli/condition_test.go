@@ -87,7 +87,6 @@ var ofRunningCluster = []blocking[*gitSite]{
 		defer s.blockDrain()()
 		s.stopAt("draining node-02", "remove", "node-02")
 	}},
-	{web.BlockerSuspended, "what the stop has left", nil},
 }
 
 // ofRestore follow each other, without a daemon.

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -76,6 +78,7 @@ func TestBesideADaemonACommandNamesItsCommitAndWarnsOfALocalEdit(t *testing.T) {
 	commit := commitAll(t, repository)
 	edit(t, s.Fleet, "provision.yaml", "talos:\n", fmt.Sprintf("serve:\n  git: {url: 'file://%s', branch: main, path: nodes, allow: {%s}}\ntalos:\n", folderOf(s.Fleet), allowBMCFiles(s.Fleet)))
 	startDaemon(t, s.Fleet)
+	advice := regexp.MustCompile(`echo .*`).FindString(s.provision("plan").err)
 	var plan printedPlan
 	clean := s.provision("plan", "-o", "json")
 	if err := json.Unmarshal([]byte(clean.out), &plan); err != nil || plan.Inventory.Commit != commit || !plan.Inventory.Daemon || strings.Contains(clean.err, "warning:") {
@@ -83,5 +86,10 @@ func TestBesideADaemonACommandNamesItsCommitAndWarnsOfALocalEdit(t *testing.T) {
 	}
 	put(t, s.Fleet, "p.yaml", "machine: {sysctls: {vm.a: '1'}}")
 	s.provision("config", "diff").says(t, exitFailed, "2 to change", "a working copy of commit "+commit[:12])
-	s.provision("config", "apply", "--no-drain", "--dry-run").says(t, exitDone, "0 to change", "the daemon's, commit "+commit[:12], "differs from that commit in p.yaml:")
+	s.provision("config", "apply", "--no-drain", "--dry-run").says(t, exitDone, "2 to change", "a working copy of commit "+commit[:12], "p.yaml")
+
+	if out, err := exec.CommandContext(t.Context(), "sh", "-c", advice).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", advice, err, out)
+	}
+	s.provision("suspend", "--state", t.TempDir()).says(t, exitRefused, filepath.Join(folderOf(s.Fleet), "state"))
 }

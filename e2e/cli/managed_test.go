@@ -85,7 +85,7 @@ func TestACommandWithAnotherStateCannotChangeTheClusterOfADaemon(t *testing.T) {
 	s.provision("state", "backup", backup).says(t, exitDone)
 	s.provision("state", "restore", backup, "--state", moved).says(t, exitDone)
 	s.provision("cluster", "bootstrap", "prod", "--yes").says(t, exitDone)
-	s.provision("cluster", "bootstrap", "prod", "--yes", "--step", "team", "--state", moved).says(t, exitDone)
+	s.provision("cluster", "bootstrap", "prod", "--yes", "--step", "team", "--state", moved).says(t, exitRefused, remote.address)
 
 	edit(t, s.Fleet, "provision.yaml", "listen: '"+remote.address+"'", "listen: none")
 	s.awaitControllerLease(startDaemon(t, s.Fleet), "")

@@ -3,6 +3,7 @@ package cli_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/internal/cli"
+	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/internal/testutil/clitest"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -62,6 +64,10 @@ func TestServeConfigKeepsTheSettingsAndAllowsWhatIsNeeded(t *testing.T) {
 	out := s.path("daemon.yaml")
 	for range 2 {
 		provision(t, append(args, "--auto", "install,upgrade", "--out", out)...).says(t, exitDone)
+	}
+	host, _ := os.Hostname()
+	if named, err := controllers.ReadDaemons(s.path("site/nodes")); !slices.Equal(named, []controllers.Daemon{{Host: host, Config: out}}) {
+		t.Errorf("the inventory names the daemons %+v: %v", named, err)
 	}
 	if textOf(t, out) != r.out {
 		t.Errorf("the file has\n%s", textOf(t, out))

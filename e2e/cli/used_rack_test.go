@@ -206,6 +206,9 @@ func TestI21ARemovalNamesTheDisksThatAnUnfinishedOneHasNotWiped(t *testing.T) {
 		m.WriteZeroes = func(context.Context, string) error { return syscall.EIO }
 	}})
 	s.remove("node-02", "--wipe-data-disks=zeroes", "--yes").says(t, exitFailed)
+	s.remove("node-02", "--yes").says(t, exitRefused, "--wipe-data-disks=zeroes", "resume --cluster prod --exclude node-02")
+	s.provision("resume").says(t, exitRefused, "/dev/vdb", "--yes")
+	s.provision("resume", "--exclude", "node-02").says(t, exitDone)
 	s.remove("node-02", "--yes").says(t, exitDone, "warning: node-02: /dev/vdb", "--wipe-data-disks=zeroes")
 	if skipped := s.skippedByNewestJob()["node-02"]; !slices.Equal(skipped, []string{"/dev/vdb"}) {
 		t.Errorf("the history has skipped %q", skipped)

@@ -56,7 +56,7 @@ kill -9 $pid; wait $pid; tail -20 rotate.log`
 func rotateWithKills(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
 	const passTime = 40 * time.Minute
-	for _, at := range [][2]string{{`pass "accept"`, "Rebooting"}, {`pass "use"`, "checking that it stays healthy"}, {`pass "drop"`, "unless the change is confirmed"}} {
+	for _, at := range [][2]string{{"pass 1 of 3 (accept) of the rotation", "Rebooting"}, {"pass 2 of 3 (use) of the rotation", "checking that it stays healthy"}, {"pass 3 of 3 (drop) of the rotation", "unless the change is confirmed"}} {
 		l.Type("export TERM=dumb; "+fmt.Sprintf(killRotation, at[0], at[1]), passTime, lab.NewUser(""))
 	}
 	l.Type("export TERM=dumb; set -o pipefail; "+rotateProd+" 2>&1 | tee -a rotate.log", passTime, lab.NewUser(""))

@@ -9,7 +9,6 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/setup/layout"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -38,7 +37,7 @@ func (s *session) layoutSite(ctx context.Context, cluster string) (layout.Site, 
 		}
 	}
 	site := layout.Site{Subnets: s.config.DHCP.Subnets, Used: settingsAddresses(&s.config, own...)}
-	err := s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d client) error {
+	err := s.withDaemon(ctx, optionalState, func(ctx context.Context, d client) error {
 		known, err := d.Machines(ctx)
 		if err == nil {
 			site.Used = append(site.Used, known.AddressUses(s.tree.Nodes)...)

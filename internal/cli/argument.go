@@ -54,6 +54,7 @@ func (a *app) addArgument(c *cobra.Command, r rule) {
 		if a.flags.nodes == "" && (r.argument == aNode || r.argument == someNodes) {
 			return usageError("name the node: %s", c.UseLine())
 		}
+		a.ownArgs = own
 		return run(c, own)
 	}
 }
@@ -166,7 +167,7 @@ func (a *app) knownNames(ctx context.Context) (*inventory.Tree, error) {
 	}
 	known := &inventory.Tree{}
 	if a.rule.daemons && !sharesInventory(c) {
-		remote, err := c.Daemon(ctx)
+		remote, err := a.findDaemon(ctx, &c)
 		if err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -44,11 +45,14 @@ func (d client) own() bool { return d.remote == nil }
 // there is none, it starts one in this process, which does what the command needs. It gives the error
 // of the command its exit status.
 func (s *session) withDaemon(ctx context.Context, n need, command func(context.Context, client) error) error {
-	remote, err := s.config.Daemon(ctx)
+	remote, err := s.findDaemon(ctx, &s.config)
 	if err != nil {
 		return err
 	}
 	if remote == nil {
+		if err := s.checkOwnState(n); err != nil {
+			return err
+		}
 		return s.withOwnDaemon(ctx, n, command)
 	}
 	defer remote.Close()
@@ -56,6 +60,15 @@ func (s *session) withDaemon(ctx context.Context, n need, command func(context.C
 		return usageError("--kubeconfig is a local file, but the daemon does the work: omit it (a control plane node provides one), or stop the daemon until this command has finished")
 	}
 	return webStatus(command(ctx, client{remote, remote}))
+}
+
+// findDaemon returns nil if there is none. In an emergency, one that does not respond counts as none.
+func (a *app) findDaemon(ctx context.Context, c *settings.File) (remote *web.Client, err error) {
+	if remote, err = c.Daemon(ctx); remote != nil && a.flags.ignoreController && !remote.Available(ctx) {
+		remote.Close()
+		remote = nil
+	}
+	return remote, err
 }
 
 // askDaemon returns a list from the state. The list is never nil, because nil would be null in JSON.
@@ -69,6 +82,15 @@ func askDaemon[T any](ctx context.Context, s *session, ask func(client) ([]T, er
 	return append([]T{}, list...), err
 }
 
+// readNodeRecords returns what runs have found out about the nodes of a cluster. A clone may edit files without them.
+func (s *session) readNodeRecords(ctx context.Context, cluster string) (records []store.Node, err error) {
+	err = s.withDaemon(ctx, optionalState, func(ctx context.Context, d client) (err error) {
+		records, err = d.Nodes(ctx, cluster)
+		return err
+	})
+	return records, err
+}
+
 // warnOfMissingInventory keeps a command in the wrong directory from looking like an empty fleet.
 func (s *session) warnOfMissingInventory() {
 	if s.config.Serve.Git.URL == "" && !exists(s.config.Inventory) {
@@ -80,13 +102,21 @@ func (s *session) warnOfMissingInventory() {
 func (s *session) runningDaemon(ctx context.Context) (*web.Client, error) {
 	remote, err := s.config.Daemon(ctx)
 	if err == nil && remote == nil {
-		err = errNoDaemon()
+		err = s.explainNoDaemon()
 	}
 	return remote, err
 }
 
+// explainNoDaemon says how to reach the daemon that the inventory names, if it names one.
+func (s *session) explainNoDaemon() error {
+	if others, _ := s.findOtherDaemons(); len(others) > 0 {
+		return &statusError{exitFailed, "not connected to the daemon on " + others[0].Host + "\n" + s.remedyForManaged(others[0].Contact())}
+	}
+	return errNoDaemon()
+}
+
 func errNoDaemon() error {
-	return &statusError{exitFailed, "no daemon responds: see `systemctl status provision`, or name one with --server URL"}
+	return &statusError{exitFailed, "no daemon responds: start `provision serve`, see `systemctl status provision`, or name one with --server URL"}
 }
 
 // tellLooking says who looks at machines, because a plan takes a while.

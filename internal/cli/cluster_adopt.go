@@ -166,6 +166,10 @@ type adoptResult struct {
 
 // recordAdoption stores that the nodes are installed. The files are written by then, so a failure is only a note.
 func (s *session) recordAdoption(ctx context.Context, plan *adopt.Plan) {
+	if others, err := s.findOtherDaemons(); err != nil || len(others) > 0 {
+		plan.Notes = append(plan.Notes, "The daemon records the nodes as installed once you have pushed the new files.")
+		return
+	}
 	state, err := s.openState(ctx, need{duty: daemon.Holds})
 	if err == nil {
 		err = errors.Join(cluster.NoteAdopted(state, plan.Adopted), state.Close())

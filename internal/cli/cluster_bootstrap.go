@@ -38,7 +38,6 @@ error; 3 not confirmed; 130 interrupted.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.clusterBootstrap(cmd.Context(), steps) },
 	}
 	a.addYes(c, "run the steps without confirmation")
-	a.addIgnoreController(c)
 	c.Flags().StringSliceVar(&steps, "step", nil, "run only these steps, even if they are done: cni,flux")
 	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the steps")
 	return c
@@ -51,8 +50,7 @@ func (a *app) clusterBootstrap(ctx context.Context, steps []string) error {
 	}
 	request := web.RunRequest{Cluster: a.flags.cluster, Bootstrap: true, Steps: strings.Join(steps, ",")}
 	read := func() error { return s.readNodes("") }
-	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Works), read: read}, func(ctx context.Context, d client) error {
-		s.tellInventory(ctx, d, false)
+	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Works), read: read}, func(ctx context.Context, d client) error {
 		s.tellLooking(d, "the bootstrap steps of "+request.Cluster)
 		answer, err := d.Plan(ctx, request)
 		if err != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/health"
 )
 
@@ -62,7 +61,7 @@ func (a *app) recallMachines(ctx context.Context, r *health.Cluster) {
 	const patience = 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	err = s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d client) error {
+	err = s.withDaemon(ctx, optionalState, func(ctx context.Context, d client) error {
 		known, err := d.Machines(ctx)
 		if err != nil {
 			return err

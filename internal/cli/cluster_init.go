@@ -17,7 +17,6 @@ import (
 	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/store"
 )
 
 type clusterInitFlags struct {
@@ -162,7 +161,7 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 	if _, err := s.tree.Select(inventory.Selection{Cluster: name}); err != nil {
 		return nil, fmt.Errorf("%w; `provision inventory discover` writes the files of new nodes", err)
 	}
-	records, err := askDaemon(ctx, s, func(d client) ([]store.Node, error) { return d.Nodes(ctx, name) })
+	records, err := s.readNodeRecords(ctx, name)
 	if err != nil {
 		return nil, err
 	}

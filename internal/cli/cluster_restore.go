@@ -59,7 +59,6 @@ safety; 130 interrupted.`,
 	addSkipHashCheck(c, &f.SkipHashCheck)
 	p.BoolVar(&f.abandon, "abandon", false, "abandon the unfinished restore; no node is touched")
 	a.addYes(c, "wipe the etcd data without confirmation")
-	a.addIgnoreController(c)
 	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only verify the snapshot and show the plan")
 	return c
 }
@@ -72,20 +71,27 @@ func (a *app) restoreEtcd(ctx context.Context, f restoreFlags) error {
 	if err != nil {
 		return err
 	}
-	keys, err := a.readIdentities(ctx, f.identity)
+	return s.restoreCluster(ctx, f)
+}
+
+func (s *session) restoreCluster(ctx context.Context, f restoreFlags) error {
+	keys, err := s.readIdentities(ctx, f.identity)
 	if err != nil {
 		return err
 	}
-	f.Cluster, f.Snapshot = a.flags.cluster, snapshotLocation(f.Snapshot)
+	f.Cluster, f.Snapshot = s.flags.cluster, snapshotLocation(f.Snapshot)
 	read := func() error {
 		err := s.readNodes("")
 		s.selected = nil // a restore boots no node
 		return err
 	}
-	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Works), read: read, inUse: exitRefused}, func(ctx context.Context, d client) error {
-		if !f.abandon {
+	n := need{duty: s.unlessDry(daemon.Works), read: read, inUse: exitRefused}
+	if !f.abandon {
+		return s.withInventory(ctx, n, func(ctx context.Context, d client) error {
 			return s.runJob(ctx, d, &restoreJob{s: s, restorer: d, keys: keys, request: f.RestoreRequest})
-		}
+		})
+	}
+	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
 		info, err := d.AbandonRestore(ctx, f.Cluster)
 		if err == nil {
 			s.tellAbandoned(info, f.identity)

@@ -14,7 +14,6 @@ import (
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/setup/bundlefile"
-	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -41,8 +40,9 @@ The trustd token reboots every node. Once the control planes use a new Kubernete
 service account key, older pods are restarted under their disruption budgets.
 
 The same command continues a rotation that was stopped, killed or rolled back. If a
-daemon reads the inventory from git, rotate ends after each stage: commit and push the
-bundle, and run it again. The etcd CA and the cluster secret cannot be rotated.
+daemon reads the inventory from git, rotate waits before each pass until you have committed
+and pushed the bundle. Without a terminal, it exits with 3 instead: push, and run it again.
+The etcd CA and the cluster secret cannot be rotated.
 
 Exit status: 0 done; 1 a node or a check failed; 2 usage, configuration or inventory error;
 3 refused for safety, or waiting for a commit or for pods; 130 interrupted.`,
@@ -71,7 +71,6 @@ Exit status: 0 done; 1 a node or a check failed; 2 usage, configuration or inven
 	p.BoolVar(&f.fromCluster, "from-cluster", false, "rotate nothing, but update the bundle with the secrets that the control planes have, such as after talosctl rotate-ca")
 	p.StringVar(&f.talosconfig, "talosconfig", "", "with --from-cluster, a talosconfig `file` that the nodes accept, if the Talos CA has changed")
 	a.addYes(c, "rotate without confirmation")
-	a.addIgnoreController(c)
 	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched or written")
 	c.MarkFlagsMutuallyExclusive("secrets", "revert", "drop-retired-keys", "from-cluster")
 	return c
@@ -102,7 +101,7 @@ func (a *app) rotate(ctx context.Context, f rotateFlags) error {
 	if err != nil {
 		return usageError("rotate the secrets of %s: %v", f.Cluster, err)
 	}
-	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Works), inUse: exitRefused}, func(ctx context.Context, d client) error {
+	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Works), inUse: exitRefused, rewrites: file.Path}, func(ctx context.Context, d client) error {
 		if err := s.runJob(ctx, d, &rotationJob{s: s, d: d, flags: f, file: file}); err != nil || s.flags.dryRun {
 			return cmp.Or(s.refuseOutdatedBundle(), err) // git may have replaced the file meanwhile
 		}
@@ -152,7 +151,7 @@ func (j *rotationJob) storeFirst(ctx context.Context) error {
 func (j *rotationJob) lead(ctx context.Context) error {
 	for j.file.Bundle.Rotation != nil {
 		state := j.file.Bundle.Rotation
-		say(j.s.errOut, "\npass %q of the rotation of %s, as stored in %s\n", state.Pass, j.flags.Cluster, rootForReports(j.file.Path))
+		say(j.s.errOut, "\n%s of the rotation of %s, as stored in %s\n", state.Pass.Describe(), j.flags.Cluster, rootForReports(j.file.Path))
 		pass, err := j.finishPass(ctx)
 		if err != nil {
 			return err
@@ -182,7 +181,11 @@ func (j *rotationJob) finishPass(ctx context.Context) (*passJob, error) {
 		case errors.Is(err, errInterruptedEarly): // that is only true of this rollout
 			return nil, &statusError{exitInterrupted, fmt.Sprintf("interrupted: %s has the unfinished rotation; continue it with %s", rootForReports(j.file.Path), j.again())}
 		case err == nil, pass.wasWithdrawn():
-		case pass.ended.Outcome != "" || !j.followDaemon(ctx):
+		case errors.Is(err, web.ErrBusy), errors.Is(err, web.ErrPlanChanged):
+			if err := j.followDaemon(ctx, pass, err); err != nil {
+				return nil, err
+			}
+		default:
 			return nil, err
 		}
 	}
@@ -195,23 +198,30 @@ func (j *rolloutJob) wasWithdrawn() bool {
 	return j.ended.Withdrawn || j.ended.Outcome == web.UpgradeRefused && !j.ended.Finished.IsZero() && j.planned.Withdrawn != ""
 }
 
-// followDaemon waits for a config rollout that the daemon runs by itself, and reports whether there was one.
-func (j *rotationJob) followDaemon(ctx context.Context) bool {
+// followDaemon waits for the rollout of a pass that the daemon has begun by itself. It returns busy if another job is in the way.
+func (j *rotationJob) followDaemon(ctx context.Context, pass *passJob, busy error) error {
 	if j.d.own() {
-		return false
+		return busy
 	}
-	jobs, _ := j.d.remote.Jobs(ctx, j.flags.Cluster) // the caller has an error to report
-	i := slices.IndexFunc(jobs, func(job web.Job) bool { return job.Active && job.Kind == string(upgrade.SoftwareConfig) })
-	if i < 0 {
-		return false
+	jobs, err := j.d.remote.Jobs(ctx, j.flags.Cluster)
+	i := slices.IndexFunc(jobs, func(job web.Job) bool { return job.Active })
+	switch {
+	case i < 0: // it has ended meanwhile
+		return err
+	case jobs[i].Kind != string(upgrade.SoftwareConfig):
+		return busy
 	}
-	return j.s.follow(ctx, j.d, work{
+	err = j.s.follow(ctx, j.d, work{
 		name: "the config change " + jobs[i].ID, events: web.StreamOptions{After: jobs[i].After, Cluster: j.flags.Cluster},
-		wait: func(ctx context.Context) error {
-			_, err := j.d.WaitUpgrade(ctx, j.flags.Cluster, jobs[i].ID)
+		wait: func(ctx context.Context) (err error) {
+			pass.ended, err = j.d.WaitUpgrade(ctx, j.flags.Cluster, jobs[i].ID)
 			return err
 		},
-	}) == nil
+	})
+	if err != nil || pass.wasWithdrawn() {
+		return err
+	}
+	return pass.report() // a stop or a failure also ends this command (I19)
 }
 
 func (j *rotationJob) report() error {
@@ -227,37 +237,6 @@ func (j *rotationJob) report() error {
 	}
 	return nil
 }
-
-// planStage plans the config rollout, once the daemon has the stage of the local bundle. It continues an unfinished one.
-func (j *rotationJob) planStage(ctx context.Context, r *web.UpgradeRequest) (plan upgrade.Plan, err error) {
-	stage, deadline := j.file.Bundle.Rotation.Stage(), time.Time{}
-	for {
-		if plan, _, err = j.d.upgradePlan(ctx, *r); err != nil {
-			return plan, err
-		}
-		if plan.Rotation == nil && stage == "" || plan.Rotation != nil && plan.Rotation.Stage == stage {
-			r.Continue = plan.Continues != "" && stage != ""
-			return plan, nil
-		}
-		if j.d.own() { // the plan says why it has no bundle
-			return plan, &statusError{exitRefused, "the secrets bundle cannot be used: run `provision inventory validate`"}
-		}
-		if !deadline.IsZero() && time.Now().After(deadline) {
-			return plan, &statusError{exitRefused, fmt.Sprintf("the daemon has another stage of the rotation than %s: %s; then run %s",
-				rootForReports(j.file.Path), j.adviseDelivery(ctx), j.again())}
-		}
-		if deadline.IsZero() {
-			deadline = time.Now().Add(reloadTime)
-			_ = j.d.remote.Reload(ctx) // it also looks by itself, and the next plan tells
-		}
-		if err := clock.Sleep(ctx, reloadTime/4); err != nil {
-			return plan, err
-		}
-	}
-}
-
-// reloadTime is how long a daemon may take to read an inventory that it can fetch already.
-const reloadTime = 2 * time.Second
 
 var errPassDone = errors.New("the pass is done")
 
@@ -288,6 +267,9 @@ func fitHintToRotation(f upgrade.Finding) upgrade.Finding {
 
 func (j *passJob) review() error {
 	for i, f := range j.planned.Findings {
+		if f.Code == upgrade.CodeBusy { // most likely with this pass, which is no refusal to print
+			return &web.Error{Code: web.CodeBusy, Message: f.Text, Hint: f.Hint}
+		}
 		j.planned.Findings[i] = fitHintToRotation(f)
 	}
 	if err := j.rolloutJob.review(); err != nil {

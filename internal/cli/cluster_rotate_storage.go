@@ -10,7 +10,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/setup/bundlefile"
-	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/protection"
 )
 
@@ -64,15 +63,6 @@ func adviseSharing(bundle string, s bundlefile.Storage) string {
 		return "commit and push " + rootForReports(bundle)
 	}
 	return rootForReports(bundle) + " is not in git, so replace its copies on other hosts and in your backups"
-}
-
-// adviseDelivery says how the daemon gets the stored stage.
-func (j *rotationJob) adviseDelivery(ctx context.Context) string {
-	stored, _ := fileset.Read(j.file.Path) // it was read before
-	if belongsInGit(protection.Of(ctx, j.file.Path, stored)) {
-		return "commit and push that file, or pull if it is outdated"
-	}
-	return "it is not in git, so copy the newer of the two files over the other"
 }
 
 // refuseOutdatedBundle keeps a rotation from going on at a stage that the nodes have left.

@@ -184,7 +184,7 @@ func (s *session) render(ctx context.Context, n inventory.Node) (machineconfig.C
 	if certain, err := config.ForCard(n, ""); err == nil {
 		return certain, nil
 	}
-	records, err := askDaemon(ctx, s, func(d client) ([]store.Node, error) { return d.Nodes(ctx, n.Cluster) })
+	records, err := s.readNodeRecords(ctx, n.Cluster)
 	if err != nil {
 		return config, err
 	}

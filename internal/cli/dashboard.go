@@ -30,16 +30,13 @@ Exit status: 0 done; 1 no daemon responds, or access is denied; 2 usage or confi
 }
 
 func (a *app) dashboard(ctx context.Context, readOnly bool) error {
-	asJSON, c, err := a.reading()
+	s, err := a.open()
 	if err != nil {
 		return err
 	}
-	client, err := c.Daemon(ctx)
+	client, err := s.runningDaemon(ctx)
 	if err != nil {
 		return err
-	}
-	if client == nil {
-		return &statusError{exitFailed, "no daemon responds at " + c.Socket() + ": start `provision serve`, or name one with --server URL"}
 	}
 	defer client.Close()
 	role := "admin"
@@ -50,7 +47,7 @@ func (a *app) dashboard(ctx context.Context, readOnly bool) error {
 	if err != nil {
 		return webStatus(err)
 	}
-	if asJSON {
+	if s.asJSON {
 		return a.printJSON(link)
 	}
 	say(a.out, "%s\n", link.URL)

@@ -48,6 +48,10 @@ func (a *app) healthz(ctx context.Context, ready bool) error {
 		return err
 	}
 	if client == nil {
+		s := &session{app: a, config: c}
+		if others, _ := s.findOtherDaemons(); len(others) > 0 && !exists(c.Socket()) {
+			return s.explainNoDaemon()
+		}
 		if client, err = web.NewClient(web.Endpoint{Socket: c.Socket()}); err != nil {
 			return usageError("%v", err)
 		}

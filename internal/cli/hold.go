@@ -41,7 +41,7 @@ after confirmation. The machine itself continues to run.` + exitOfState,
 			if reason == "" {
 				return usageError("a hold needs a reason: --reason TEXT")
 			}
-			return a.changeHolds(cmd.Context(), "is held", func(d client, node string) error {
+			return a.changeHolds(cmd.Context(), (*session).withDaemon, "is held", func(d client, node string) error {
 				_, err := d.Hold(cmd.Context(), a.flags.cluster, node, reason)
 				return err
 			})
@@ -59,16 +59,20 @@ func releaseCommand(a *app) *cobra.Command {
 		Example: `  provision release node-02 --cluster k8s-prod`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.changeHolds(cmd.Context(), "is released", func(d client, node string) error {
+			// A rollout may be waiting for this node, so it matters which commit the daemon has.
+			return a.changeHolds(cmd.Context(), (*session).withInventory, "is released", func(d client, node string) error {
 				return d.Release(cmd.Context(), a.flags.cluster, node)
 			})
 		},
 	}
 }
 
+// connector is withDaemon or withInventory.
+type connector func(*session, context.Context, need, func(context.Context, client) error) error
+
 // changeHolds sets or ends the holds of the named nodes. After each node, it prints the node's name
 // and done.
-func (a *app) changeHolds(ctx context.Context, done string, change func(d client, node string) error) error {
+func (a *app) changeHolds(ctx context.Context, connect connector, done string, change func(d client, node string) error) error {
 	s, err := a.openForCluster(ctx)
 	if err != nil {
 		return err
@@ -82,7 +86,7 @@ func (a *app) changeHolds(ctx context.Context, done string, change func(d client
 		}
 		return err
 	}
-	return s.withDaemon(ctx, need{duty: daemon.Holds, read: read}, func(_ context.Context, d client) error {
+	return connect(s, ctx, need{duty: daemon.Holds, read: read}, func(_ context.Context, d client) error {
 		names, err := s.namesToHold(hostlist, read)
 		if err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/host"
 	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/metrics"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/pxe"
@@ -43,6 +44,7 @@ func (s *session) daemonOptions(h host.Options) (daemon.Options, error) {
 	o := daemon.Options{
 		Store: h.Store, Host: host.New(h), Site: c.Site, Settings: changeable, KeepEvents: c.Serve.KeepEvents, Checks: c.Checks, Log: s.log,
 		CheckedOut: checkedOut, IgnoreController: s.flags.ignoreController,
+		Contact: func() kubernetes.Contact { return s.contact(nil) },
 	}
 	if store.IsEtcd(c.State) { // otherwise no other controller could take over
 		o.Link = c.HasLink

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -10,9 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/setup/checkout"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // inventoryRead is the inventory that a command has used. Its JSON is stable.
@@ -60,65 +57,7 @@ func (s *session) tellFolder() inventoryRead {
 	return read
 }
 
-// tellInventory says which inventory a daemon uses, and warns if the person may be looking at another one. A command's own
-// daemon uses the local folder, which is only named on request.
-func (s *session) tellInventory(ctx context.Context, d client, evenLocal bool) inventoryRead {
-	if d.own() {
-		if !evenLocal {
-			return inventoryRead{}
-		}
-		return s.tellFolder()
-	}
-	info, err := d.remote.Inventory(ctx)
-	if err != nil {
-		s.log.Info("the daemon does not report its inventory", "error", err) // the plan will fail for the same reason, if it matters
-		return inventoryRead{}
-	}
-	read := inventoryRead{Source: info.Source, Daemon: true}
-	if info.Commit != nil {
-		read.Commit = info.Commit.Hash
-	}
-	say(s.errOut, "inventory: %s\n", read)
-	if info.Refused != nil {
-		say(s.errOut, "warning: the daemon is not using its latest inventory: `provision reload` shows why\n")
-	}
-	if how := s.localDifference(ctx, info); how != "" {
-		say(s.errOut, "warning: this command does not use the directory %s, which %s\n", rootForReports(s.config.Inventory), how)
-	}
-	return read
-}
-
-// localDifference says how the local folder differs from a daemon's inventory. It is empty if it does not, or has no such cluster.
-func (s *session) localDifference(ctx context.Context, info web.InventoryInfo) string {
-	folder, err := filepath.Abs(s.config.Inventory)
-	if err != nil {
-		return ""
-	}
-	if info.Commit == nil {
-		switch digest, err := (source.DirectoryOptions{Path: folder, Credentials: credentialFiles}).Digest(ctx); {
-		case err != nil, digest == info.Generation && folder == info.Source:
-			return ""
-		case digest == info.Generation:
-			return "has the same node files, but may have different patches"
-		}
-		return "differs from the daemon's"
-	}
-	tree, _, err := inventory.Load(folder)
-	if err != nil || !slices.Contains(tree.Clusters(), s.flags.cluster) {
-		return ""
-	}
-	switch files, err := checkout.Differing(folder, info.Commit.Hash, configPaths(folder, tree, s.flags.cluster)); {
-	case err != nil:
-		return "may differ from that commit: " + err.Error()
-	case len(files) > 1:
-		return fmt.Sprintf("differs from that commit in %s and %d more: the daemon only sees what is pushed", files[0], len(files)-1)
-	case len(files) == 1:
-		return fmt.Sprintf("differs from that commit in %s: the daemon only sees what is pushed", files[0])
-	}
-	return ""
-}
-
-// configPaths returns the files and folders from which the machine configs of a cluster are made.
+// configPaths returns the files and folders from which the machine configs and the bootstrap manifests of a cluster are made.
 func configPaths(folder string, tree *inventory.Tree, cluster string) []string {
 	paths := map[string]bool{}
 	for _, n := range tree.Nodes {
@@ -130,7 +69,11 @@ func configPaths(folder string, tree *inventory.Tree, cluster string) []string {
 		if file := n.SchematicFile(); file != "" && !filepath.IsAbs(file) {
 			paths[filepath.Join(folder, file)] = true
 		}
-		for _, r := range append(slices.Concat(n.Patches(), n.DataReferences()), whole, bundle) {
+		references := append(slices.Concat(n.Patches(), n.DataReferences()), whole, bundle)
+		for _, step := range n.Bootstrap {
+			references = append(references, inventory.Reference{Field: "bootstrap", Written: step.Manifests, Origin: n.Origin("bootstrap")})
+		}
+		for _, r := range references {
 			l, err := machineconfig.Source{Inventory: folder}.Locate(n, r)
 			if err != nil || r.Written == "" || l.Command != nil {
 				continue

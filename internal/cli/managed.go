@@ -19,9 +19,9 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
-// addIgnoreController adds the flag for emergencies to a command that changes a cluster.
+// addIgnoreController adds the flag for emergencies to a command that uses a daemon.
 func (a *app) addIgnoreController(c *cobra.Command) {
-	c.Flags().BoolVar(&a.flags.ignoreController, "ignore-controller", false, "in an emergency, proceed even if a daemon with another state manages the cluster; its holds are NOT respected")
+	c.Flags().BoolVar(&a.flags.ignoreController, "ignore-controller", false, "in an emergency, proceed without a daemon that is not connected (its holds are NOT respected), or with the commit that a connected one has")
 }
 
 // explainManaged adds the remedy and the exit status to a *daemon.ManagedError. It returns other errors unchanged.
@@ -51,7 +51,7 @@ func (s *session) remedyForManaged(c kubernetes.Contact) string {
 // differ (I15), and names the cluster, because the daemon may have several.
 func (a *app) commandWithout(omitted ...string) []string {
 	omitted = append(omitted, "state", "inventory", "kubeconfig", "yes", "cluster", "node")
-	words := slices.Concat(strings.Fields("provision "+cmp.Or(pathBelow(a.command), "install")), flagWords("cluster", a.flags.cluster), flagWords("node", a.flags.nodes))
+	words := slices.Concat(strings.Fields("provision "+cmp.Or(pathBelow(a.command), "install")), a.ownArgs, flagWords("cluster", a.flags.cluster), flagWords("node", a.flags.nodes))
 	a.command.Flags().Visit(func(f *pflag.Flag) {
 		switch value := flagText(f); {
 		case slices.Contains(omitted, f.Name):
@@ -87,13 +87,14 @@ func flagText(f *pflag.Flag) string {
 
 // contact says how commands reach this daemon. admin is nil if it has only its socket.
 func (s *session) contact(admin net.Addr) kubernetes.Contact {
-	hostname, _ := os.Hostname() // it is only shown
-	c := kubernetes.Contact{Host: cmp.Or(hostname, "an unknown host"), Server: serverURL(s.config.Admin, admin, hostname)}
-	if file := s.configFile(); file != "" {
-		c.Config = settings.Absolute(file)
-	}
-	if !s.config.SharesState() { // the URL of an etcd may have a password
-		c.StateDir = settings.Absolute(s.config.State)
+	return describeContact(&s.config, s.configFile(), admin)
+}
+
+func describeContact(config *settings.File, file string, admin net.Addr) kubernetes.Contact {
+	hostname, _ := os.Hostname()
+	c := kubernetes.Contact{Host: cmp.Or(hostname, "an unknown host"), Server: serverURL(config.Admin, admin, hostname), Config: settings.Absolute(file)}
+	if !config.SharesState() { // the URL of an etcd may have a password
+		c.StateDir = settings.Absolute(config.State)
 	}
 	return c
 }

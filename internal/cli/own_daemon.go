@@ -25,7 +25,16 @@ type need struct {
 	kubeconfig string
 	// inUse is the exit status if another process uses the state. 0 means exitFailed.
 	inUse int
+	// stateOptional lets a clone that is not connected to its daemon go on with a warning.
+	stateOptional bool
+	// stateCopy is a file that replaces the configured state.
+	stateCopy string
+	// rewrites is a file that the command changes, and that may therefore differ from the daemon's.
+	rewrites string
 }
+
+// optionalState is the need of a command that only adds details from the state.
+var optionalState = need{duty: daemon.Reads, stateOptional: true}
 
 // unlessDry returns the duty of a command that has --dry-run.
 func (s *session) unlessDry(duty daemon.Duty) daemon.Duty {
@@ -71,7 +80,7 @@ func (s *session) openState(ctx context.Context, n need) (*store.Store, error) {
 		owner.Create(localFolder(&s.config), 0o700)
 		defer s.restoreOwners()
 	}
-	state, err := store.Connect(ctx, s.config.StateLocation(), options)
+	state, err := store.Connect(ctx, cmp.Or(n.stateCopy, s.config.StateLocation()), options)
 	switch {
 	case errors.Is(err, store.ErrNoState):
 		return store.None(), nil

@@ -40,7 +40,6 @@ func (f *upgradeFlags) registerRollout(c *cobra.Command, a *app, what string, sh
 	c.Flags().BoolVar(&f.Continue, "continue", false, "continue the unfinished "+what)
 	c.Flags().BoolVar(&f.abandon, "abandon", false, "abandon the unfinished "+what+"; cordoned nodes stay cordoned")
 	a.addYes(c, "start the "+what+" without confirmation")
-	a.addIgnoreController(c)
 	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	c.MarkFlagsMutuallyExclusive("continue", "abandon")
 	c.MarkFlagsMutuallyExclusive("abandon", "dry-run")

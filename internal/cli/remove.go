@@ -71,7 +71,6 @@ safety; 130 interrupted (run it again to continue).`,
 	p.Var(timeFlag{&f.DrainTimeout}, "drain-timeout", "timeout for draining the node (default from provision.yaml)")
 	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default: fetched from a control plane node)")
 	a.addYes(c, "drain and wipe the node without confirmation")
-	a.addIgnoreController(c)
 	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	return c
 }
@@ -83,6 +82,10 @@ func (a *app) remove(ctx context.Context, f removeFlags) error {
 		return err
 	}
 	f.Cluster, f.Node = a.flags.cluster, a.bareNodes()
+	return s.removeNode(ctx, f)
+}
+
+func (s *session) removeNode(ctx context.Context, f removeFlags) error {
 	read := func() error {
 		if err := s.readNodes(f.Node); s.namesUnlistedNode(f.Node, err) {
 			return nil // the daemon looks for it among the cluster's members
@@ -100,7 +103,7 @@ func (a *app) remove(ctx context.Context, f removeFlags) error {
 		duty = daemon.Boots
 	}
 	n := need{duty: s.unlessDry(duty), read: read, kubeconfig: f.kubeconfig, inUse: exitRefused}
-	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
+	return s.withInventory(ctx, n, func(ctx context.Context, d client) error {
 		return s.runJob(ctx, d, &removalJob{s: s, d: d, request: f.RemovalRequest})
 	})
 }

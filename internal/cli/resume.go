@@ -23,7 +23,9 @@ func resumeCommand(a *app) *cobra.Command {
 		Long: `resume lifts every suspension of a cluster, and continues its stopped or failed rollout
 with the flags that began it, after showing the plan. Without a terminal, it needs --yes only
 if that plan has more than was approved before. A config that a node has rolled back is tried
-again, and a stopped installation is planned again.
+again. An installation, a removal, a wipe or an etcd restore is planned again with its
+flags, and always needs a confirmation. --exclude NODE gives up the removal or wipe of that node.
+A daemon fetches first. resume refuses while it rejects a commit, or lacks your edits.
 
 If the inventory no longer asks for the rollout, resume ends it instead. Healthy nodes
 that provision has left cordoned are uncordoned. The daemon then reconciles the cluster.
@@ -55,7 +57,6 @@ inventory error; 3 the work cannot continue, or was not confirmed; 130 interrupt
 	p.BoolVar(&changes.NoSnapshot, "no-snapshot", false, noSnapshotUsage)
 	p.StringVar(&changes.Manifests, "manifests", "", "how to sync the Talos bootstrap manifests: prune, apply or skip (default as before)")
 	a.addYes(c, "continue without confirmation")
-	a.addIgnoreController(c)
 	return c
 }
 
@@ -76,28 +77,37 @@ type resumption struct {
 
 func (r *resumption) run(ctx context.Context) (err error) {
 	s, n := r.s, r.s.needToSuspend()
-	if err := s.withDaemon(ctx, need{duty: daemon.Reads, read: n.read}, r.read); err != nil {
+	if err := s.withInventory(ctx, need{duty: daemon.Reads, read: n.read}, r.read); err != nil {
 		return err
 	}
 	switch {
+	case r.findJobNodes() != "" && r.changes.Exclude == r.findJobNodes():
+		return r.printLifted(r.giveUpJob(ctx))
 	case r.plan.Rollout == nil && r.changes.Exclude != "":
 		return usageError("--exclude %s has no effect, because %s has no rollout to continue: omit it", r.changes.Exclude, s.flags.cluster)
+	case r.findJobNodes() != "" || r.before.Has(web.BlockerRestore):
+		return r.printLifted(r.continueJob(ctx))
 	case r.plan.Rollout != nil:
 		n.duty, n.inUse, n.read = s.unlessDry(dutyOf(*r.plan.Rollout)), exitRefused, func() error { return s.readNodes("") }
-		err = s.withDaemon(ctx, n, r.continueRollout)
+		err = s.withInventory(ctx, n, r.continueRollout)
 	case s.flags.dryRun:
 		n.duty = daemon.Reads
-		err = s.withDaemon(ctx, n, r.preview)
+		err = s.withInventory(ctx, n, r.preview)
 	case r.cleansUp():
 		n.duty, n.inUse = daemon.Works, exitRefused
 		fallthrough
 	default:
-		err = s.withDaemon(ctx, n, r.liftAndCleanUp)
+		err = s.withInventory(ctx, n, r.liftAndCleanUp)
 	}
 	if err == nil && r.before.Has(web.BlockerInstallStopped) && r.plan.Install != nil {
 		err = r.continueInstall(ctx)
 	}
-	if r.prints && (err == nil || r.lifted != nil) {
+	return r.printLifted(err)
+}
+
+// printLifted ends a resumption that has ended with err.
+func (r *resumption) printLifted(err error) error {
+	if s := r.s; r.prints && (err == nil || r.lifted != nil) {
 		s.asJSON, s.out = true, r.out
 		err = cmp.Or(s.printJSON(append([]web.Suspension{}, r.lifted...)), err)
 	}
@@ -177,7 +187,7 @@ func (r *resumption) liftAndCleanUp(ctx context.Context, d client) (err error) {
 		say(s.errOut, "%s is not suspended\n", s.flags.cluster)
 	}
 	for _, b := range r.before.Blockers {
-		if b.Code == web.BlockerRemoval { // it wipes a machine, and so needs a confirmation of its own
+		if b.Code == web.BlockerRemoval { // an earlier release has begun it, and stored no request
 			say(s.errOut, "%s: resume does not continue it\n  -> %s: %s\n", b.Message, b.Hint, b.Command)
 		}
 	}
@@ -201,17 +211,6 @@ func (r *resumption) cleanUp(ctx context.Context, d client) (err error) {
 		say(s.errOut, "%s, so it stays cordoned\n  -> %s\n", o.Text, o.Hint)
 	}
 	return err
-}
-
-// continueInstall plans the stopped installation again. It repeats its limits, and none of its permissions (I15).
-func (r *resumption) continueInstall(ctx context.Context) error {
-	f, request := &r.s.flags, r.plan.Install
-	f.nodes, f.until, f.maxFailures, f.outsideWindow = request.Nodes, request.Until, request.MaxFailures, r.changes.OutsideWindow
-	if !f.dryRun && !f.yes && !r.s.terminal {
-		say(r.s.errOut, "the stopped installation needs a confirmation, and there is no terminal: run `%s`\n", f.propose("install", "--yes"))
-		return nil
-	}
-	return r.s.provision(ctx)
 }
 
 // amendRequest applies the flags of resume to the request of the stopped rollout.

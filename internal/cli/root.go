@@ -72,6 +72,7 @@ type app struct {
 	flags    flags
 	command  *cobra.Command // nil until the command line is parsed
 	rule     rule           // of the command
+	ownArgs  []string       // its arguments, without the name of a cluster or node
 	screen   screen
 	pulls    pulls
 	// interrupted is closed at the first signal, for work without a context. In tests it may be nil.
@@ -116,7 +117,7 @@ type flags struct {
 	until          string
 	// maxFailures is a number of nodes, or a percentage of them.
 	maxFailures string
-	// ignoreController allows changing a cluster that a daemon with another state manages.
+	// ignoreController allows another state than the daemon's, and another commit than the operator's.
 	ignoreController bool
 	// sudo means that the command line began with sudo.
 	sudo bool
@@ -221,6 +222,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	p.StringVar(&a.flags.logLevel, "log-level", "warn", "lowest level to log to standard error: debug, info, warn or error")
 	p.BoolVar(&a.flags.noTUI, "no-tui", false, "print lines instead of the live board, even on a terminal")
 	a.runFlags(root)
+	a.addIgnoreController(root)
 	root.AddCommand(demoCommand(a), initCommand(a), planCommand(a), installCommand(a), doctorCommand(a), statusCommand(a), describeCommand(a), inventoryCommand(a), assetsCommand(a), bmcCommand(a), consoleCommand(a), serveCommand(a), dashboardCommand(a), eventsCommand(a), historyCommand(a), watchCommand(a), stopCommand(a), suspendCommand(a), resumeCommand(a), reloadCommand(a), holdCommand(a), releaseCommand(a), stateCommand(a), clusterCommand(a), configCommand(a), upgradeCommand(a), rebootCommand(a), removeCommand(a), wipeCommand(a), healthzCommand(a), versionCommand(a), manCommand(), guardCommand(a))
 	root.SetOut(a.out) // the completion command keeps the writer that it finds
 	root.SetErr(a.errOut)

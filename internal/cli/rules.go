@@ -160,6 +160,9 @@ func (a *app) applyRules(root *cobra.Command) {
 				flags.AddFlag(&own)
 			}
 		})
+		if leaf && r.works("server") && r.works("inventory") {
+			a.addIgnoreController(c)
+		}
 		if leaf && r.argument != noArgument {
 			a.addArgument(c, r)
 		}

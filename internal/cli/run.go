@@ -42,7 +42,6 @@ const wipeVolumesUsage = "user volumes and hostPath directories that may be LOST
 func (a *app) runFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	a.addYes(cmd, "power cycle machines without confirmation")
-	a.addIgnoreController(cmd)
 	f.StringVar(&a.flags.until, "until", "", "how far to take the nodes: maintenance, configured, installed or ready (default ready for a node with a machineConfig, otherwise maintenance)")
 	f.StringVar(&a.flags.maxFailures, "max-failures", "", "stop powering on nodes once this many nodes of the run have failed: 3 or 10% (default budgets.maxFailures)")
 	f.BoolVar(&a.flags.dryRun, "dry-run", false, "only show what would happen to each node (= provision plan)")
@@ -76,8 +75,12 @@ func (a *app) provision(ctx context.Context) error {
 		Reinstall: f.reinstall, AcceptDataLoss: f.acceptDataLoss, WipeVolumes: f.wipeVolumes, AllAtOnce: f.allAtOnce, Until: f.until, MaxFailures: f.maxFailures,
 		NoDrain: f.noDrain, EvictBarePods: f.evictBarePods, DrainTimeout: f.drainTimeout, WipeDataDisks: f.wipeDataDisks,
 	}
-	return s.withDaemon(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose, kubeconfig: f.kubeconfig}, func(ctx context.Context, d client) error {
-		read := s.tellInventory(ctx, d, f.compares)
+	return s.install(ctx, request)
+}
+
+func (s *session) install(ctx context.Context, request web.RunRequest) error {
+	f := s.flags
+	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose, kubeconfig: f.kubeconfig}, func(ctx context.Context, d client) error {
 		answer, err := s.plan(ctx, d, request)
 		switch {
 		case err != nil:
@@ -87,7 +90,7 @@ func (a *app) provision(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			whole.Inventory, whole.diffs, whole.compared = read, s.diffsForComment(ctx, d, whole), true
+			whole.Inventory, whole.diffs, whole.compared = s.judged, s.diffsForComment(ctx, d, whole), true
 			return s.reportPlan(ctx, d, whole)
 		case f.dryRun:
 			return s.reportPlan(ctx, d, wholePlan{Plan: answer.Plan})

@@ -42,6 +42,8 @@ changed, or the inventory names another program or file on the host. It then pri
 diff, and keeps the earlier flags and your edits of the --out file. A key that has changed
 in provision.yaml replaces an edit. The daemon reports such keys until then.
 
+With --out, it also names the daemon in the inventory's .daemons.yaml. Commit that file,
+so that commands in every clone use the daemon.
 It checks the last commit as the daemon will, and reports what is missing, such as a secret
 that git ignores or an SSH key. It contacts no server, and strips credentials from URLs.
 

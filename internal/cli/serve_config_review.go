@@ -51,6 +51,9 @@ func (d *daemonSetup) review(ctx context.Context) error {
 	if len(errs) > 0 {
 		return &statusError{exitFailed, strings.Join(errs, "\n")}
 	}
+	if err := d.nameDaemon(); err != nil {
+		return err
+	}
 	d.tellNext()
 	return nil
 }

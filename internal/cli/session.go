@@ -22,7 +22,9 @@ type session struct {
 	config   settings.File
 	tree     *inventory.Tree
 	selected []inventory.Node
-	telling  sync.Mutex // held while an event is printed; they come from several goroutines
+	// judged is the inventory that withInventory has chosen.
+	judged  inventoryRead
+	telling sync.Mutex // held while an event is printed; they come from several goroutines
 }
 
 // open reads the configuration and the flags that every session has.
@@ -109,10 +111,15 @@ func (a *app) reading() (asJSON bool, c settings.File, err error) {
 func (a *app) loadConfig() (settings.File, error) {
 	f := a.flags
 	c, err := settings.Load(a.configFile(), settings.Overrides{Inventory: f.inventory, State: f.state, Server: f.server, TokenFile: f.tokenFile})
-	if err == nil {
-		a.loaded.CompareAndSwap(nil, &c)
+	if err != nil {
+		return c, err
 	}
-	return c, err
+	if a.rule.works("server") {
+		c.Inventory = cmp.Or(a.findOwnInventory(&c), c.Inventory)
+		a.routeToNamedDaemon(&c)
+	}
+	a.loaded.CompareAndSwap(nil, &c)
+	return c, nil
 }
 
 // configFile returns the path of provision.yaml, or "" if there is none.

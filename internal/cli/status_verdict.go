@@ -23,15 +23,16 @@ func (d client) verdicts(ctx context.Context, cluster string) ([]web.ClusterHeal
 	return all, err
 }
 
-// printVerdicts prints the verdicts on the clusters of some nodes, with the findings that printRemedies and the conditions lack.
-// Of several clusters, it omits those that need nobody.
+// printVerdicts prints the findings on the clusters of some nodes that printRemedies and the conditions lack. Only the condition
+// has a word for a cluster. Of several clusters, it omits those that need nobody.
 func printVerdicts(w io.Writer, all []web.ClusterHealth, nodes []heldNode) {
 	shown := map[string]bool{}
 	for _, n := range nodes {
 		shown[n.Cluster] = true
 	}
 	all = slices.DeleteFunc(slices.Clone(all), func(h web.ClusterHealth) bool {
-		return !shown[h.Cluster] || len(shown) > 1 && h.Status == web.ClusterHealthy && len(h.Notices()) == 0
+		_, hasEtcd := h.FullestEtcd()
+		return !shown[h.Cluster] || len(findWarnings(h)) == 0 && (len(shown) > 1 || !hasEtcd)
 	})
 	if len(all) > 0 {
 		say(w, "\n")
@@ -39,10 +40,10 @@ func printVerdicts(w io.Writer, all []web.ClusterHealth, nodes []heldNode) {
 	for _, h := range all {
 		size := ""
 		if etcd, found := h.FullestEtcd(); found {
-			size = "; etcd has " + health.Database(etcd).String()
+			size = " etcd has " + health.Database(etcd).String()
 		}
-		say(w, "Cluster %s is %s%s\n", h.Cluster, h.Status, size)
-		for _, f := range slices.DeleteFunc(h.Notices(), web.HealthIssue.IsBlocker) {
+		say(w, "Cluster %s:%s\n", h.Cluster, size)
+		for _, f := range findWarnings(h) {
 			text := strings.TrimPrefix(f.Node+": "+f.Text, ": ")
 			if f.Status == web.ClusterHealthy {
 				text = "warning: " + text
@@ -53,4 +54,8 @@ func printVerdicts(w io.Writer, all []web.ClusterHealth, nodes []heldNode) {
 			}
 		}
 	}
+}
+
+func findWarnings(h web.ClusterHealth) []web.HealthIssue {
+	return slices.DeleteFunc(h.Notices(), web.HealthIssue.IsBlocker)
 }

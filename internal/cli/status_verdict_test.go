@@ -24,10 +24,9 @@ func TestStatusGivesTheVerdictsThatNeedSomebody(t *testing.T) {
 		}},
 	}
 	for clusters, want := range map[string]string{
-		"fine":       "\nCluster fine is Healthy; etcd has 1.0 GiB of 2.0 GiB (512 MiB in use)\n",
-		"fine other": "",
-		"fine full sick": "\nCluster full is Healthy\n  warning: cp-1: nearly full\n  -> defragment\n" +
-			"Cluster sick is Unhealthy\n", // its condition has the findings
+		"fine":           "\nCluster fine: etcd has 1.0 GiB of 2.0 GiB (512 MiB in use)\n",
+		"fine other":     "",
+		"fine full sick": "\nCluster full:\n  warning: cp-1: nearly full\n  -> defragment\n", // the condition of sick has its findings
 	} {
 		var (
 			nodes []heldNode

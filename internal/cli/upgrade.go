@@ -78,7 +78,6 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	}
 	f.register(c)
 	a.addYes(c, "reboot nodes without confirmation")
-	a.addIgnoreController(c)
 	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	c.MarkFlagsMutuallyExclusive("abandon", "dry-run")
 	return c
@@ -141,11 +140,13 @@ func (a *app) upgrade(cmd *cobra.Command, f upgradeFlags) error {
 		duty = daemon.Works
 	}
 	n := need{duty: s.unlessDry(duty), read: func() error { return s.readNodes(f.Nodes) }, kubeconfig: f.kubeconfig, inUse: exitRefused}
-	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
-		if f.abandon {
-			return s.abandonUpgrade(ctx, d, f.UpgradeRequest)
+	if f.abandon {
+		return s.withDaemon(ctx, n, func(ctx context.Context, d client) error { return s.abandonUpgrade(ctx, d, f.UpgradeRequest) })
+	}
+	return s.withInventory(ctx, n, func(ctx context.Context, d client) error {
+		if f.Config && d.own() && !s.flags.dryRun {
+			s.tellFolder()
 		}
-		s.tellInventory(ctx, d, f.Config)
 		if r := f.UpgradeRequest; s.printsMarkdown() && !r.Continue && cmp.Or(r.To, r.ToKubernetes, r.Nodes, r.Selector) == "" {
 			return s.commentUpgrades(ctx, d, r)
 		}

@@ -52,7 +52,6 @@ safety; 130 interrupted.`,
 	p.BoolVar(&r.SkipChecks, "skip-checks", false, "do not run upgrade.checks, such as one on Ceph that fails until this disk is back")
 	reboot.shareFlags(c, []string{"outside-window", "no-drain", "no-health", "no-snapshot", "single-node", "evict-bare-pods", "drain-timeout", "kubeconfig"})
 	a.addYes(c, "wipe the disks without confirmation")
-	a.addIgnoreController(c)
 	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	return c
 }
@@ -66,6 +65,10 @@ func (a *app) wipe(ctx context.Context, r web.WipeRequest, kubeconfig string) er
 	if r.Cluster, r.Node = a.flags.cluster, a.bareNodes(); len(r.Disks) == 0 {
 		return usageError("specify --disk with the serial, WWID or path of each disk to wipe")
 	}
+	return s.wipeDisks(ctx, r, kubeconfig)
+}
+
+func (s *session) wipeDisks(ctx context.Context, r web.WipeRequest, kubeconfig string) error {
 	read := func() error {
 		if err := s.readNodes(r.Node); err != nil {
 			return err
@@ -77,7 +80,7 @@ func (a *app) wipe(ctx context.Context, r web.WipeRequest, kubeconfig string) er
 		return nil
 	}
 	n := need{duty: s.unlessDry(daemon.Works), read: read, kubeconfig: kubeconfig, inUse: exitRefused}
-	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
+	return s.withInventory(ctx, n, func(ctx context.Context, d client) error {
 		return s.runJob(ctx, d, &wipeJob{s: s, wiper: d, request: r})
 	})
 }

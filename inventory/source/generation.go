@@ -61,6 +61,8 @@ type Commit struct {
 	// Key is the key with the verified signature: "SHA256:…" for SSH, and the hex fingerprint for
 	// OpenPGP. It is "" if signatures are not required.
 	Key string `json:"key,omitempty"`
+	// Parent is the hash of its first parent, or "".
+	Parent string `json:"parent,omitempty"`
 }
 
 // Reason is the kind of a refusal.

@@ -107,6 +107,9 @@ func (g *git) verified(hash string, raw []byte) (*Commit, error) {
 		Hash: hash, Author: fmt.Sprintf("%s <%s>", commit.Author.Name, commit.Author.Email), Time: commit.Committer.When,
 		Subject: strings.ToValidUTF8(strings.SplitN(strings.TrimSpace(commit.Message), "\n", 2)[0], "?"),
 	}
+	if len(commit.ParentHashes) > 0 {
+		told.Parent = commit.ParentHashes[0].String()
+	}
 	if len(g.options.VerifyKeys) == 0 {
 		return told, nil
 	}

@@ -112,6 +112,7 @@ func (d *Daemon) differences(ctx context.Context, g source.Generation, name stri
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.comparisons[name], d.differing[name] = c, changes
+		d.noteSync(c, g)
 	}
 	return c, candidates
 }

@@ -22,7 +22,11 @@ func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Conditio
 	case g.Tree != nil:
 		names = g.Tree.Clusters()
 	}
-	all, err := condition.Read(ctx, d, names, time.Now())
+	records, err := d.registry(d.newestGeneration()).All()
+	if err != nil {
+		return nil, err
+	}
+	all, err := condition.Read(ctx, d, records, names, time.Now())
 	for i := range all {
 		d.dateBlockers(&all[i])
 	}

@@ -71,6 +71,7 @@ type leaseRenewer struct {
 	// api is kept between renewals, so that they ask no node. In another generation, the name may mean another cluster.
 	api        controllers.API
 	generation string
+	hasRenewed bool
 	// failing and rivals were logged last.
 	failing bool
 	rivals  []string
@@ -112,8 +113,16 @@ func (r *leaseRenewer) renew(ctx context.Context, own kubernetes.ControllerLease
 	}
 	ctx, cancel = context.WithTimeout(ctx, controllers.Timeout)
 	defer cancel()
+	all, err := r.api.ControllerLeases(ctx) // first, because a daemon on a copy of the state renews the same Lease
+	if err != nil {
+		return nil, err
+	}
 	if err := r.api.RenewControllerLease(ctx, own); err != nil {
 		return nil, err
 	}
-	return r.api.ControllerLeases(ctx)
+	if !r.hasRenewed { // the state may have moved here
+		all = slices.DeleteFunc(all, func(l kubernetes.ControllerLease) bool { return l.State == own.State })
+	}
+	r.hasRenewed = true
+	return all, nil
 }

@@ -127,7 +127,10 @@ type Daemon struct {
 	lookups map[string]*leaseLookup
 
 	// cleaning keeps `provision resume` and the daemon from cleaning up after a rollout at the same time.
-	cleaning chan struct{}
+	cleaning      chan struct{}
+	syncedCommits map[string]string // by cluster
+	// latestReplaced is the latest time of a commit that was in use before the current one.
+	latestReplaced time.Time
 	// blockedSince has when each blocker without a time of its own was first seen, by cluster and code.
 	blockedSince map[string]map[string]time.Time
 
@@ -157,7 +160,8 @@ func New(o Options) (*Daemon, error) {
 		jobs: map[string]*job{}, requested: map[string]*requestedUpgrade{},
 		planning: map[*install.Looking]string{}, backoffs: backoffs{}, changes: map[string]int{}, comparisons: map[string]web.Comparison{},
 		differing: map[string][]stopped{}, cleaning: make(chan struct{}, 1), blockedSince: map[string]map[string]time.Time{},
-		stored: make(chan struct{}), settled: make(chan struct{}),
+		syncedCommits: map[string]string{},
+		stored:        make(chan struct{}), settled: make(chan struct{}),
 	}, nil
 }
 
@@ -197,6 +201,9 @@ func (d *Daemon) pruneEvents(ctx context.Context) error {
 // Apply uses a new generation of the inventory. Active runs keep the nodes of their plans.
 func (d *Daemon) Apply(g source.Generation) {
 	d.mu.Lock()
+	if replaced := committed(d.generation); replaced.After(d.latestReplaced) {
+		d.latestReplaced = replaced
+	}
 	d.generation = g
 	d.shown = nil // the plans were made from the previous generation
 	l := d.leading

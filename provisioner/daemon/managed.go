@@ -65,7 +65,7 @@ func (d *Daemon) refuseManaged(ctx context.Context, p planned) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	state, err := d.opts.Store.ID()
+	own, err := d.controllerLease()
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (d *Daemon) refuseManaged(ctx context.Context, p planned) error {
 			sites = append(sites, n.Labels[install.SiteLabel])
 		}
 	}
-	if l, found := controllers.FindBlocking(lookup.leases, state, sites); found {
+	if l, found := controllers.FindBlocking(lookup.leases, own, sites); found {
 		return &ManagedError{Cluster: cluster, Lease: l}
 	}
 	return nil

@@ -219,7 +219,7 @@ func TestDaemonsWithSeparateStatesKeepWorkingAndWarnIfTheyShareNodes(t *testing.
 				t.Errorf("sites %q: %d and %d warnings, want %d each", sites, a, b, warnings)
 			}
 			stopFirst()
-			if got := managingHost(t, api.options(t, first), Works, submitting); got != "" {
+			if got := managingHost(t, api.options(t, first), Works, submitting); (got != "") != (warnings > 0) { // the other daemon may hold its nodes
 				t.Errorf("sites %q: the first state is refused for %q", sites, got)
 			}
 		})

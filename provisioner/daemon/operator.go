@@ -30,6 +30,11 @@ func (d *Daemon) Holds(context.Context) ([]store.Hold, error) {
 	return d.opts.Store.Holds()
 }
 
+// StoredMachines returns the machines of the state.
+func (d *Daemon) StoredMachines(context.Context) ([]store.Machine, error) {
+	return d.opts.Store.Machines()
+}
+
 // Outlets returns what is known about the outlets of power drivers.
 func (d *Daemon) Outlets(context.Context) ([]store.Outlet, error) { return d.opts.Store.Outlets() }
 

@@ -31,6 +31,9 @@ func (d *Daemon) newRemoval(ctx context.Context, r web.RemovalRequest, by string
 	if err != nil {
 		return nil, err
 	}
+	if err := d.refuseOtherRemoval(ctx, r); err != nil {
+		return nil, err
+	}
 	if f, able := removal.(*cluster.Removal); able && !d.own {
 		f.Follow(d.newestGeneration)
 	}
@@ -50,6 +53,9 @@ func (o *removalOp) Plan(ctx context.Context) (p planned, err error) {
 
 // Run implements operation. The removal plans once more while it holds the cluster's locks (I15).
 func (o *removalOp) Run(ctx context.Context) error {
+	if err := o.storeRequest(); err != nil {
+		return err
+	}
 	err := o.removal.Run(ctx)
 	_, outcome := withOutcome(o.past, err)
 	if halfRemoved := outcome == web.UpgradeFailed && ctx.Err() == nil; halfRemoved || errors.Is(err, upgrade.ErrFailed) {

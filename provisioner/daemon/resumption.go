@@ -24,8 +24,9 @@ func (o *rolloutOp) noteStart() error {
 	if err != nil || described.refused || len(nodesIn(g, o.plan.Cluster)) == 0 {
 		return err
 	}
+	commits := o.d.findCause(o.plan.Cluster, g)
 	_, err = o.d.registry(g).Update(o.plan.Cluster, func(c *record.Cluster) {
-		c.Started = &record.StartedRollout{Run: described.past.ID, Request: request, Automatic: o.automatic}
+		c.Started = &record.StartedRollout{Run: described.past.ID, Request: request, Automatic: o.automatic, Commits: commits}
 		if c.Revert != nil && o.plan.Software == upgrade.SoftwareTalos && c.Revert.Version == o.plan.Target.String() {
 			c.Revert = nil // the version is wanted again
 		}
@@ -37,6 +38,14 @@ func (o *rolloutOp) noteStart() error {
 func (d *Daemon) PlanResume(ctx context.Context, cluster string) (plan web.Resumption, err error) {
 	g := d.newestGeneration()
 	defer g.Pin()()
+	if plan, err = d.findNodeJob(ctx, cluster); err != nil || plan != (web.Resumption{}) {
+		return plan, err
+	}
+	return d.planContinuation(ctx, g, cluster)
+}
+
+// planContinuation says how the installation and the rollout of a cluster go on.
+func (d *Daemon) planContinuation(ctx context.Context, g source.Generation, cluster string) (plan web.Resumption, err error) {
 	run, err := d.lastRun(cluster)
 	if plan.Continues = d.ownsRun(run); err != nil || len(nodesIn(g, cluster)) == 0 || plan.Continues {
 		return plan, err
@@ -92,7 +101,14 @@ func (d *Daemon) stoppedInstall(g source.Generation, cluster string) (*web.RunRe
 	if slices.Sort(names); len(names) == 0 {
 		return nil, nil
 	}
-	return &web.RunRequest{Cluster: cluster, Nodes: wording.FoldNames(names), Until: runs[i].Until, MaxFailures: runs[i].MaxFailures}, nil
+	request := &web.RunRequest{Until: runs[i].Until, MaxFailures: runs[i].MaxFailures}
+	c, err := d.registry(g).Find(cluster)
+	if err == nil && c.Job != nil && c.Job.Run == runs[i].ID {
+		err = json.Unmarshal(c.Job.Request, request)
+	}
+	request.Cluster, request.Nodes = cluster, wording.FoldNames(names)
+	request.Selector, request.Exclude = "", "" // the names are their result
+	return request, err
 }
 
 // continuationOf returns the request that continues a rollout. Earlier releases did not store the one that began it.

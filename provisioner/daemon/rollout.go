@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -72,7 +73,7 @@ func (o *rolloutOp) describePlan() planned {
 		digest: upgradeDigest(plan), changes: stoppedPlan(plan), refused: plan.Continues != "" && cluster.Admit(plan, o.request.Continue) != nil,
 	}
 	if plan.Rotation != nil {
-		p.past.Target = "(rotation: " + plan.Rotation.Pass + ")"
+		p.past.Target = "rotation " + rotation.Pass(plan.Rotation.Pass).Describe()
 	}
 	for _, n := range plan.Nodes {
 		if n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume {

@@ -18,6 +18,8 @@ type installOp struct {
 	d  *Daemon
 	l  *leading
 	by string
+	// request is nil unless an operator has made one.
+	request *web.RunRequest
 	// makePlan returns the plan. It is called once.
 	makePlan func(context.Context) (install.Plan, error)
 	// marks are for nodes that autoInstall installs. They are stored before any machine is touched.
@@ -65,6 +67,9 @@ func (o *installOp) Run(ctx context.Context) error {
 }
 
 func (o *installOp) execute(ctx context.Context) (err error) {
+	if err := o.storeRequest(); err != nil {
+		return err
+	}
 	d := o.d
 	d.pace.Forget(o.plan.Cluster) // an interruption is no part of the time that a machine needs
 	if err := d.host.Prepare(ctx, o.plan); err != nil {
@@ -141,7 +146,7 @@ func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, erro
 			return web.RunInfo{}, err
 		}
 	}
-	op := &installOp{d: d, by: web.Caller(ctx)}
+	op := &installOp{d: d, by: web.Caller(ctx), request: &r}
 	op.makePlan = func(ctx context.Context) (install.Plan, error) {
 		if plan, shown := d.findPlan(r.Digest); shown {
 			return plan, nil

@@ -111,10 +111,14 @@ func (d *Daemon) interruptAutomatic(cluster string) {
 	}
 }
 
-// Resume implements web.Suspender.
+// Resume implements web.Suspender. It fetches first, because the stopped change may have been reverted since the last poll. It
+// gives up an unfinished removal or wipe.
 func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, error) {
+	if err := d.fetch(ctx); err != nil {
+		return nil, err
+	}
 	_, g := d.current()
-	if err := d.forgetDeclined(cluster); err != nil {
+	if err := errors.Join(d.forgetDeclined(cluster), d.forgetNodeJob(ctx, cluster)); err != nil {
 		return nil, err
 	}
 	var ended []web.Suspension

@@ -162,6 +162,15 @@ func committed(g source.Generation) time.Time {
 	return g.Commit.Time.UTC()
 }
 
+// predates reports whether this controller has yet to see the commit that was stopped. If it has gone back from that commit to
+// the generation, the branch was force-pushed instead.
+func (d *Daemon) predates(g source.Generation, s store.Suspension) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	isRewound := g.ID == d.generation.ID && !d.latestReplaced.Before(s.Committed)
+	return committed(g).Before(s.Committed) && !isRewound
+}
+
 // followSuspension returns a suspension with the names of a generation. withdrawn is true if the generation asks none of its
 // machines for the stopped values any more. To pin only the node that has shown a fault would send the fault to the others.
 func (d *Daemon) followSuspension(g source.Generation, f suspensions, s store.Suspension, cluster string) (now store.Suspension, withdrawn bool) {
@@ -169,7 +178,7 @@ func (d *Daemon) followSuspension(g source.Generation, f suspensions, s store.Su
 	if len(f.clustersOf(s)) == 1 {
 		now.Cluster = cluster
 	}
-	if committed(g).Before(s.Committed) { // this controller has not seen the commit that was stopped
+	if d.predates(g, s) {
 		return now, false
 	}
 	// A command has read the targets from its folder, which may never have been pushed.

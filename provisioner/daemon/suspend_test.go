@@ -325,3 +325,17 @@ func TestI19AnOlderCommitOrAnotherSourceIsNoChangeOfTheTarget(t *testing.T) {
 		s.expect("after the fix", "", 1)
 	})
 }
+
+func TestI19AForcePushThatRemovesTheStoppedCommitEndsItsSuspension(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		older, newer := versions("g1", fixed), versions("g2", bad)
+		older.Commit, newer.Commit = &source.Commit{Time: time.Unix(1, 0)}, &source.Commit{Time: time.Unix(2, 0)}
+		s := newSite(t, openState(t), newer, failing)
+		s.abandon()
+		s.restart(newer)
+		s.expect("at first", "demo failure, demo abandon", 1)
+		s.Apply(older)
+		s.expect("after the force-push", "", 1)
+	})
+}

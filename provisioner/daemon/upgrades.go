@@ -5,10 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -33,11 +36,29 @@ func (d *Daemon) previewRollout(ctx context.Context, r web.UpgradeRequest, by st
 	return op, answer, err
 }
 
+// SummarizeUpgrade is PlanUpgrade for the dashboard. A plan that cannot be started is an error.
+func (d *Daemon) SummarizeUpgrade(ctx context.Context, r web.UpgradeRequest) (summary web.Rollout, digest string, err error) {
+	op, answer, err := d.previewRollout(ctx, r, web.Caller(ctx))
+	if err != nil {
+		return summary, "", err
+	}
+	if err := cluster.Admit(op.plan, r.Continue); err != nil {
+		return summary, "", web.Invalid(err, "`"+rollout.ResumeCommand(r.Cluster)+" --dry-run` shows the plan")
+	}
+	plan := op.plan
+	plan.Nodes = slices.SortedStableFunc(slices.Values(plan.Nodes), func(a, b upgrade.PlanNode) int { return a.Position - b.Position })
+	summary = cluster.Summary(plan)
+	summary.Notes = append(summary.Notes, "It keeps the selection and the accepted risks of `"+commandline.OfRollout(rollout.Of(plan.Software), r)+"`")
+	return summary, answer.Digest, nil
+}
+
 // withBusy puts another job first among the findings of a plan. busy may be nil.
 func withBusy(findings []upgrade.Finding, busy *web.Error) []upgrade.Finding {
 	if busy == nil {
 		return findings
 	}
+	// A rollout that is running needs no `resume`.
+	findings = slices.DeleteFunc(slices.Clone(findings), func(f upgrade.Finding) bool { return f.Code == upgrade.CodeUnfinished })
 	f := upgrade.Find(upgrade.CodeBusy, "", "%s", busy.Message)
 	f.Hint = busy.Hint
 	return append([]upgrade.Finding{f}, findings...)

@@ -19,10 +19,11 @@ type wipeHost interface {
 
 // wipeOp is the operation of a wipe. Only a request leads here: the daemon neither starts nor continues one.
 type wipeOp struct {
-	d    *Daemon
-	wipe *cluster.Wipe
-	past store.Past
-	plan web.WipePlan
+	d       *Daemon
+	wipe    *cluster.Wipe
+	request web.WipeRequest
+	past    store.Past
+	plan    web.WipePlan
 }
 
 var wipeJobs = manualJob[web.WipeRequest, *wipeOp, web.WipeInfo]{(*Daemon).newWipe, (*job).wipeInfo}
@@ -35,7 +36,7 @@ func (d *Daemon) newWipe(ctx context.Context, r web.WipeRequest, by string) (*wi
 	if !d.own {
 		wipe.Follow(d.newestGeneration)
 	}
-	return &wipeOp{d: d, wipe: wipe, past: store.Past{ID: wipe.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareWipe), Target: r.Node, By: by, Nodes: 1}}, nil
+	return &wipeOp{d: d, wipe: wipe, request: r, past: store.Past{ID: wipe.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareWipe), Target: r.Node, By: by, Nodes: 1}}, nil
 }
 
 // Plan implements operation.
@@ -46,6 +47,9 @@ func (o *wipeOp) Plan(ctx context.Context) (p planned, err error) {
 
 // Run implements operation.
 func (o *wipeOp) Run(ctx context.Context) error {
+	if err := o.storeRequest(); err != nil {
+		return err
+	}
 	err := o.wipe.Run(ctx)
 	if errors.Is(err, upgrade.ErrFailed) {
 		o.d.suspendForFailure(planned{past: o.past}, nil)

@@ -30,7 +30,7 @@ type Known struct {
 // Load reads the machines of a state. Without a state, there are none.
 func Load(s *store.Store) (*Known, error) {
 	if s == nil {
-		return know(nil, nil), nil
+		return New(nil, nil), nil
 	}
 	all, err := s.Machines()
 	if err != nil {
@@ -48,10 +48,11 @@ func Load(s *store.Store) (*Known, error) {
 	if err != nil {
 		return nil, err
 	}
-	return know(all, holds).WithStale(record.AllStale(clusters)).WithOutlets(outlets), nil
+	return New(all, holds).WithStale(record.AllStale(clusters)).WithOutlets(outlets), nil
 }
 
-func know(all []store.Machine, holds []store.Hold) *Known {
+// New indexes the machines and the holds of a state.
+func New(all []store.Machine, holds []store.Hold) *Known {
 	k := &Known{all: all, holds: holds, byBMC: make(map[string]int, len(all)), byName: map[string]int{}, byTrace: map[string][]int{}}
 	candidates := make([]identity.Candidate, 0, len(all))
 	for i, m := range all {

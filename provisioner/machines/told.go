@@ -25,7 +25,7 @@ func Told(records []store.Node, holds []store.Hold) *Known {
 			all[i].Removed = h.Since
 		}
 	}
-	return know(all, holds)
+	return New(all, holds)
 }
 
 // stillRecorded reports whether the removal behind a hold has not reached its end, which deletes the node's record.

@@ -29,6 +29,8 @@ type controller struct {
 	Wiper
 	commitPlanner
 	comparisonKeeper
+	inventoryFetcher
+	machineKeeper
 	outletKeeper
 	restoreKeeper
 }
@@ -52,6 +54,8 @@ func adaptController(c Controller) controller {
 		Wiper:               adapt.Or[Wiper](c, absent{}),
 		commitPlanner:       adapt.Or[commitPlanner](c, absent{}),
 		comparisonKeeper:    adapt.Or[comparisonKeeper](c, absent{}),
+		inventoryFetcher:    adapt.Or[inventoryFetcher](c, absent{}),
+		machineKeeper:       adapt.Or[machineKeeper](c, absent{}),
 		outletKeeper:        adapt.Or[outletKeeper](c, absent{}),
 		restoreKeeper:       adapt.Or[restoreKeeper](c, absent{}),
 	}
@@ -124,4 +128,12 @@ func (absent) PlanCommit(context.Context, string, string) (CommitPlan, error) {
 }
 func (absent) Hardware(context.Context, string, string) (bmc.Parts, error) {
 	return bmc.Parts{}, Unavailable(errors.New("this controller does not query BMCs for hardware"), "use the daemon of the node's site")
+}
+
+func (absent) FetchInventory(context.Context) (InventoryInfo, error) {
+	return InventoryInfo{}, NotFound("this controller does not fetch its inventory on request")
+}
+
+func (absent) StoredMachines(context.Context) ([]store.Machine, error) {
+	return nil, NotFound("this controller does not list its machines")
 }

@@ -116,7 +116,7 @@ func (c *Client) Holds(ctx context.Context) ([]store.Hold, error) {
 	return get[[]store.Hold](ctx, c, "/holds", nil)
 }
 
-// Machines returns the machines of the state, as far as its nodes and holds show them.
+// Machines returns the machines of the state.
 func (c *Client) Machines(ctx context.Context) (*machines.Known, error) {
 	holds, err := c.Holds(ctx)
 	if err != nil {
@@ -130,8 +130,8 @@ func (c *Client) Machines(ctx context.Context) (*machines.Known, error) {
 	if err != nil {
 		return nil, err
 	}
-	records, err := c.Nodes(ctx, "")
-	return machines.Told(records, holds).WithStale(pending.staleMembers()).WithOutlets(outlets), err
+	known, err := c.readMachines(ctx, holds)
+	return known.WithStale(pending.staleMembers()).WithOutlets(outlets), err
 }
 
 // Hold puts a node on hold. The daemon records who did it.

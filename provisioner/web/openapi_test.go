@@ -122,6 +122,8 @@ var bodies = map[string]struct{ request, answer any }{
 	"POST /api/v1/wipes/plans":                         {web.WipeRequest{}, web.WipePlan{}},
 	"POST /api/v1/wipes":                               {web.WipeRequest{}, web.WipeInfo{}},
 	"GET /api/v1/restores":                             {nil, []web.RestoreInfo{}},
+	"GET /api/v1/machines":                             {nil, []store.Machine{}},
+	"POST /api/v1/inventory/fetch":                     {nil, web.InventoryInfo{}},
 	"GET /api/v1/outlets":                              {nil, []store.Outlet{}},
 	"GET /api/v1/restores/pending":                     {nil, web.PendingRestores{}},
 	"POST /api/v1/restores/plans":                      {web.RestoreRequest{}, web.RestorePlan{}},

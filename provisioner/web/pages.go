@@ -101,7 +101,12 @@ func (s *Server) show(w *response, c *call, as caller) {
 		defer releaseServer()
 		ctx = limited
 	} else {
-		limited, cancel := context.WithTimeout(ctx, s.opts.RequestTimeout)
+		timeout := s.opts.RequestTimeout
+		if strings.HasSuffix(c.URL.Path, "/resume") { // it makes a plan
+			timeout = s.opts.PlanTimeout
+			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout + s.opts.StreamTimeout)) // connections of package net support deadlines
+		}
+		limited, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		ctx = limited
 	}

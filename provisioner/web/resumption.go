@@ -11,8 +11,11 @@ type Resumption struct {
 	Rollout *UpgradeRequest `json:"rollout,omitempty"`
 	// Continues means that the daemon continues an unfinished rollout by itself.
 	Continues bool `json:"continues,omitempty"`
-	// Install has the limits of the installation that was stopped, or is nil.
+	// Install is the request of the installation that was stopped, or nil.
 	Install *RunRequest `json:"install,omitempty"`
+	// Removal and Wipe are the request of the newest job if it is unfinished and of that kind, or nil.
+	Removal *RemovalRequest `json:"removal,omitempty"`
+	Wipe    *WipeRequest    `json:"wipe,omitempty"`
 	// Withdrawn means that the inventory no longer asks for that rollout, so that a cleanup ends it.
 	Withdrawn bool `json:"withdrawn,omitempty"`
 }

@@ -48,6 +48,9 @@ func daemonRoutes() []route {
 		id: "login", summary: "Create a link that signs one browser in to the dashboard. It is single-use and expires after a minute. A dashboard session cannot request one.",
 		result: "The link. It is a secret until it has been used.",
 	}, {
+		method: "POST", path: Prefix + "/inventory/fetch", role: roleAdmin, handler: reads(controller.FetchInventory), slow: true,
+		id: "fetchInventory", summary: "Read the inventory's branch or directory now, and wait until that is done.", result: "The inventory in use afterwards.",
+	}, {
 		method: "POST", path: Prefix + "/reload", role: roleAdmin, handler: does((*Server).reload),
 		id: "reload", summary: "Reload tokens, certificates and the inventory.", result: "The reload is done or in progress.",
 	}, {
@@ -85,6 +88,9 @@ func nodeRoutes() []route {
 	}, {
 		method: "GET", path: Prefix + "/holds", role: roleRead, handler: reads(controller.Holds),
 		id: "holds", summary: "The nodes on hold.", result: "The holds.",
+	}, {
+		method: "GET", path: Prefix + "/machines", role: roleRead, handler: reads(controller.StoredMachines),
+		id: "machines", summary: "The machines that the state knows, whatever their names in the inventory are.", result: "The machines.",
 	}, {
 		method: "GET", path: Prefix + "/outlets", role: roleRead, handler: reads(controller.Outlets),
 		id: "outlets", summary: "The outlets of power drivers that have been shown to feed a machine, or that a run has just switched on.", result: "The outlets.",

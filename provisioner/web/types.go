@@ -125,6 +125,8 @@ type InventoryInfo struct {
 	Refused *Refusal `json:"refused,omitempty"`
 	// Settings is nil unless the daemon's settings lag behind the repository's.
 	Settings *SettingsDrift `json:"settings,omitempty"`
+	// DaemonEntry is the line that names this daemon in the inventory's .daemons.yaml. Only the answer to a fetch has it.
+	DaemonEntry string `json:"daemonEntry,omitempty"`
 }
 
 // Commit is a commit in the inventory's repository.

@@ -28,6 +28,8 @@ type Facts struct {
 	Backup web.BackupStatus
 	// Rotation is nil unless a rollout has begun a rotation of secrets that is not finished.
 	Rotation *record.Rotation
+	// Record has the requests of the newest jobs.
+	Record record.Cluster
 }
 
 // kinds has every kind of blocker, in the order in which they should be cleared.
@@ -36,10 +38,11 @@ var kinds = []struct {
 	status web.ConditionStatus
 	find   func(Facts) []web.Blocker
 }{
+	{web.BlockerRejected, web.ConditionBlocked, rejectedInventory}, // it refuses the commands of the others
 	{web.BlockerRestore, web.ConditionBlocked, unfinishedRestore},
 	{web.BlockerStaleEtcd, web.ConditionBlocked, staleMembers},
-	{web.BlockerRejected, web.ConditionBlocked, rejectedInventory},
 	{web.BlockerRemoval, web.ConditionSuspended, unfinishedRemoval},
+	{web.BlockerRolloutStopped, web.ConditionSuspended, unfinishedWipe},
 	{web.BlockerRolloutFailed, web.ConditionSuspended, failedRollout},
 	{web.BlockerRolloutStopped, web.ConditionSuspended, stoppedRollout},
 	{web.BlockerInstallStopped, web.ConditionSuspended, stoppedInstall},

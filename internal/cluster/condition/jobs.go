@@ -76,17 +76,6 @@ func (f Facts) lastJob() (job web.Job, suspends bool) {
 	})
 }
 
-func unfinishedRemoval(f Facts) []web.Blocker {
-	job, suspends := f.lastJob()
-	if !suspends || !rollout.Of(job.Kind).Removes || job.Target == "" {
-		return nil
-	}
-	return []web.Blocker{{
-		Nodes: []string{job.Target}, Message: prefixed("the removal of "+job.Target+" is unfinished", job.Error), Run: job.ID, Since: job.Finished,
-		Hint: "repeat the flags of the first attempt, such as --dead", Command: f.command("remove " + job.Target),
-	}}
-}
-
 func stoppedInstall(f Facts) []web.Blocker {
 	job, suspends := f.lastJob()
 	if !suspends || job.Upgrade || job.Kind != "" || job.Outcome != store.PastStopped {
@@ -112,13 +101,35 @@ func failedRollout(f Facts) (found []web.Blocker) {
 			found[i].Nodes = append(found[i].Nodes, n.Node)
 			continue
 		}
-		found = append(found, web.Blocker{
+		b := web.Blocker{
 			Reason: n.Message, Nodes: []string{n.Node}, Run: f.Rollout.ID, Since: n.Since, Command: f.continueCommand(),
 			Message: prefixed("the "+f.rolloutTitle()+" failed on "+n.Node, prefixed(n.Message, n.Error)),
 			Hint:    strings.Trim(n.Hint+"; "+f.withdrawalHint(store.SuspendedByFailure), "; "),
-		})
+		}
+		if commits := f.findBadCommits(n); commits != "" {
+			b.Hint += "; to try the same config again, run `" + b.Command + "`"
+			b.Command = revertCommand(commits)
+		}
+		found = append(found, b)
 	}
 	return found
+}
+
+// findBadCommits returns the range of commits with a config that has made a node unhealthy, or "". To resume would only
+// repeat that.
+func (f Facts) findBadCommits(n web.UpgradeNode) string {
+	started, u := f.Record.Started, f.Rollout
+	if started == nil || started.Run != u.ID || !rollout.Of(u.Software).Configures || u.Withdrawn || f.Rotation != nil {
+		return ""
+	}
+	if verdict := upgrade.Verdict(n.Message); verdict != upgrade.VerdictUndone && verdict != upgrade.VerdictNotReady {
+		return ""
+	}
+	return started.Commits
+}
+
+func revertCommand(commits string) string {
+	return "git revert --no-edit --no-merges " + commits + " && git push"
 }
 
 // withdrawalHint offers a commit as the other way out, if one would end the suspension of a cause.

@@ -37,7 +37,7 @@ func rejectedInventory(f Facts) []web.Blocker {
 		from, to := inUse.Hash[:min(len(inUse.Hash), 12)], r.Generation[:min(len(r.Generation), 12)]
 		b.Message = strings.Replace(b.Message, "the latest inventory", "the commit "+to[:min(len(to), 8)], 1)
 		b.Hint = strings.TrimSuffix(b.Hint, " first") + "; or revert all commits since the one in use"
-		b.Command = "git revert --no-edit --no-merges " + from + ".." + to + " && git push"
+		b.Command = revertCommand(from + ".." + to)
 	}
 	return []web.Blocker{b}
 }

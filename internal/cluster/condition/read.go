@@ -26,8 +26,9 @@ type Source interface {
 	UnfinishedRotations(ctx context.Context) (map[string]*record.Rotation, error)
 }
 
-// Read returns the conditions of some clusters. Without any names, it returns those that have a rollout, a suspension, a restore or a rotation.
-func Read(ctx context.Context, src Source, clusters []string, now time.Time) ([]web.Condition, error) {
+// Read returns the conditions of some clusters. Without any names, it returns those that have a rollout, a suspension, a restore, a rotation
+// or a stored request. records may be nil.
+func Read(ctx context.Context, src Source, records map[string]record.Cluster, clusters []string, now time.Time) ([]web.Condition, error) {
 	inventory, _ := src.Inventory(ctx) // the daemon of a command has none
 	upgrades, err := src.Upgrades(ctx)
 	jobs, errJobs := src.Jobs(ctx, "")
@@ -39,12 +40,12 @@ func Read(ctx context.Context, src Source, clusters []string, now time.Time) ([]
 	verdicts, errVerdicts := src.ClusterHealths(ctx, "")
 	err = errors.Join(err, errJobs, errSuspended, errComparisons, errBackups, errRestores, errRotations, errVerdicts)
 	if len(clusters) == 0 {
-		clusters = namedIn(upgrades, suspended, restores, rotations)
+		clusters = namedIn(upgrades, suspended, restores, rotations, records)
 	}
 	all := make([]web.Condition, 0, len(clusters))
 	for _, name := range clusters {
 		f := Facts{
-			Cluster: name, Now: now, Inventory: inventory, Restores: restores, Rotation: rotations[name],
+			Cluster: name, Now: now, Inventory: inventory, Restores: restores, Rotation: rotations[name], Record: records[name],
 			Jobs:        slices.DeleteFunc(slices.Clone(jobs), func(j web.Job) bool { return j.Cluster != name }),
 			Suspensions: slices.DeleteFunc(slices.Clone(suspended), func(s web.Suspension) bool { return s.Cluster != name && s.Cluster != "" }),
 			Rollout:     first(upgrades, func(u web.UpgradeInfo) bool { return u.Cluster == name && u.Active }, func(u web.UpgradeInfo) bool { return u.Cluster == name }),
@@ -65,8 +66,13 @@ func Read(ctx context.Context, src Source, clusters []string, now time.Time) ([]
 	return all, nil
 }
 
-func namedIn(upgrades []web.UpgradeInfo, suspended []web.Suspension, restores web.PendingRestores, rotations map[string]*record.Rotation) []string {
+func namedIn(upgrades []web.UpgradeInfo, suspended []web.Suspension, restores web.PendingRestores, rotations map[string]*record.Rotation, records map[string]record.Cluster) []string {
 	names := map[string]bool{}
+	for name, c := range records {
+		if c.Job != nil && c.Job.Command != "" {
+			names[name] = true
+		}
+	}
 	for name := range rotations {
 		names[name] = true
 	}

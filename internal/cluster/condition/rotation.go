@@ -2,6 +2,7 @@ package condition
 
 import (
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -14,10 +15,10 @@ func unfinishedRotation(f Facts) []web.Blocker {
 	}
 	b := web.Blocker{Reason: f.Rotation.Pass, Message: verdict.DescribeRotation(f.Rotation.Pass), Since: f.lastChange(), Command: f.rotateCommand()}
 	if f.Rotation.Done {
-		b.Message = "a rotation of its secrets is unfinished, after the pass " + f.Rotation.Pass
+		b.Message = "a rotation of its secrets has finished " + rotation.Pass(f.Rotation.Pass).Describe() + ", and waits for the next"
 	}
 	if f.Inventory.Commit != nil {
-		b.Hint = "run it in an up-to-date checkout, and push the secrets bundle when it says so"
+		b.Hint = "if the command is waiting, commit and push the secrets bundle; otherwise run it in an up-to-date clone"
 	}
 	return []web.Blocker{b}
 }
@@ -45,7 +46,7 @@ func (f Facts) continueCommand() string {
 // rolloutTitle is the title of the newest rollout, with its pass.
 func (f Facts) rolloutTitle() string {
 	if pass := f.currentPass(); pass != "" {
-		return title(f.Rollout) + " for the pass " + pass + " of a rotation"
+		return title(f.Rollout) + " for " + rotation.Pass(pass).Describe() + " of a rotation"
 	}
 	return title(f.Rollout)
 }

@@ -1,8 +1,10 @@
-// Package controllers decides from a cluster's controller Leases which states may change it.
+// Package controllers decides which states may change a cluster: by its controller Leases, and by the daemons that its
+// repository names.
 package controllers
 
 import (
 	"context"
+	"os"
 	"slices"
 	"time"
 
@@ -24,16 +26,16 @@ type API interface {
 	RenewControllerLease(ctx context.Context, l kubernetes.ControllerLease) error
 }
 
-// FindBlocking returns a Lease that forbids a state to change nodes with these site labels.
+// FindBlocking returns a Lease that forbids the state of own to change nodes with these site labels.
 //
-// A state with a Lease of its own is one of the cluster's controllers. It stays one while its daemon is stopped, unless the
-// Lease has expired and another state has taken over its nodes.
-func FindBlocking(all []kubernetes.ControllerLease, state string, sites []string) (kubernetes.ControllerLease, bool) {
+// A state with a Lease of its own is one of the cluster's controllers. It stays one while its daemon is stopped, unless another
+// state has a current Lease for its nodes.
+func FindBlocking(all []kubernetes.ControllerLease, own kubernetes.ControllerLease, sites []string) (kubernetes.ControllerLease, bool) {
 	isController := slices.ContainsFunc(all, func(l kubernetes.ControllerLease) bool {
-		return l.State == state && (isCurrent(l) || len(Rivals(all, l)) == 0)
+		return isSameState(l, own) && len(Rivals(all, l)) == 0
 	})
 	i := slices.IndexFunc(all, func(l kubernetes.ControllerLease) bool {
-		return isCurrent(l) && (l.Site == "" || slices.Contains(sites, l.Site))
+		return !isSameState(l, own) && isCurrent(l) && (l.Site == "" || slices.Contains(sites, l.Site))
 	})
 	if isController || i < 0 {
 		return kubernetes.ControllerLease{}, false
@@ -41,10 +43,31 @@ func FindBlocking(all []kubernetes.ControllerLease, state string, sites []string
 	return all[i], true
 }
 
+// isSameState tells a state from its copies, which have its ID in another place. A state in etcd has no directory, and is the
+// same on every host.
+func isSameState(a, b kubernetes.ControllerLease) bool {
+	switch {
+	case a.State != b.State:
+		return false
+	case a.Host == "" || b.Host == "": // a program that embeds the daemon need not say where it is
+		return true
+	case a.StateDir == "" && b.StateDir == "":
+		return true
+	}
+	return IsSamePlace(a.Contact, b.Contact)
+}
+
+// IsSamePlace reports whether two contacts name one state directory on one host.
+func IsSamePlace(a, b kubernetes.Contact) bool {
+	first, _ := os.Stat(a.StateDir) // SameFile is false for one that is missing
+	second, _ := os.Stat(b.StateDir)
+	return a.Host == b.Host && (a.StateDir == b.StateDir || os.SameFile(first, second))
+}
+
 // Rivals returns the current Leases of other states that cover nodes of own.
 func Rivals(all []kubernetes.ControllerLease, own kubernetes.ControllerLease) []kubernetes.ControllerLease {
 	return slices.DeleteFunc(slices.Clone(all), func(l kubernetes.ControllerLease) bool {
-		return l.State == own.State || !isCurrent(l) || l.Site != own.Site && l.Site != "" && own.Site != ""
+		return isSameState(l, own) || !isCurrent(l) || l.Site != own.Site && l.Site != "" && own.Site != ""
 	})
 }
 

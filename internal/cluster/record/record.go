@@ -45,6 +45,8 @@ type Cluster struct {
 	RolledBack map[string]string `json:"rolledBack,omitempty"`
 	// Started is the request of the newest rollout, with which `provision resume` continues it.
 	Started *StartedRollout `json:"started,omitempty"`
+	// Job is the newest installation, removal or wipe that an operator has requested, or nil.
+	Job *StartedJob `json:"job,omitempty"`
 	// Revert is the one downgrade that a daemon may make by itself, or nil.
 	Revert *Revert `json:"revert,omitempty"`
 	// Rotation is the pass of a rotation of secrets that a rollout last began. It is nil once the last pass is verified.
@@ -70,6 +72,16 @@ type StartedRollout struct {
 	Run       string          `json:"run"`
 	Request   json.RawMessage `json:"request"`
 	Automatic bool            `json:"automatic,omitempty"`
+	// Commits is the range of git with the one commit or merge that has caused it, or "" if that is unknown.
+	Commits string `json:"commits,omitempty"`
+}
+
+// StartedJob has the request of a run, whose type follows from its kind in the history.
+type StartedJob struct {
+	Run     string          `json:"run"`
+	Request json.RawMessage `json:"request"`
+	// Command repeats a removal or a wipe. It is empty for an installation.
+	Command string `json:"command,omitempty"`
 }
 
 // Revert is a Talos upgrade that a commit has withdrawn before it was complete.

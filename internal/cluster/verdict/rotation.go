@@ -1,5 +1,7 @@
 package verdict
 
+import "github.com/talos-provision/provision/internal/config/rotation"
+
 // The remedies for a cluster whose secrets are newer than the inventory's. NAME stands for the cluster.
 const (
 	rotatedCause = "the likely cause is `talosctl rotate-ca`, or a rotation that this checkout has not pulled: pull, or else "
@@ -13,7 +15,7 @@ const (
 
 // DescribeRotation words an unfinished rotation for every display.
 func DescribeRotation(pass string) string {
-	return "a rotation of its secrets is unfinished, in the pass " + pass
+	return "a rotation of its secrets is unfinished, in " + rotation.Pass(pass).Describe()
 }
 
 func (o Observation) rotationFindings() []Finding {

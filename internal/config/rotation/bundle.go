@@ -34,6 +34,11 @@ const (
 // Passes has the passes in their order.
 var Passes = []Pass{Accept, Use, Drop}
 
+// Describe returns such as "pass 1 of 3 (accept)".
+func (p Pass) Describe() string {
+	return fmt.Sprintf("pass %d of %d (%s)", slices.Index(Passes, p)+1, len(Passes), p)
+}
+
 // Bundle is a secrets bundle of talosctl, which ignores the further keys. Its own fields have the secrets that issue. It is SECRET.
 type Bundle struct {
 	secrets.Bundle `yaml:",inline"`

@@ -170,3 +170,11 @@ func (all meters) report(disk talos.Disk, written uint64) {
 	}
 	_ = all.tell(message) // a wipe cannot be stopped, and the record after it reports a broken state
 }
+
+// StableNames are for the commands that we print, because a path may be another disk's after a reboot.
+func StableNames(disks []store.DataDisk) (names []string) {
+	for _, d := range disks {
+		names = append(names, d.ID)
+	}
+	return names
+}

@@ -43,6 +43,21 @@ func HasCommit(folder, hash string) bool {
 	return err == nil
 }
 
+// IsBehind reports whether the history of what is checked out around a folder is known to lack a commit.
+func IsBehind(folder, hash string) bool {
+	repository, err := open(folder)
+	if err != nil {
+		return false
+	}
+	wanted, errWanted := repository.CommitObject(plumbing.NewHash(hash))
+	head, errHead := repository.CommitObject(plumbing.NewHash(Head(folder)))
+	if errWanted != nil || errHead != nil {
+		return false
+	}
+	has, err := wanted.IsAncestor(head)
+	return err == nil && !has
+}
+
 // Commit describes a commit. Its texts are as git has them, and may be hostile.
 type Commit struct{ Hash, Author, Subject string }
 

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
@@ -96,7 +97,7 @@ func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by s
 	if err != nil {
 		return nil, web.Invalid(err, "")
 	}
-	r.u.software, r.again = upgrade.SoftwareRemoval, r.command()
+	r.u.software, r.again = upgrade.SoftwareRemoval, commandline.OfRemoval(r.RemovalRequest)
 	r.u.applyPolicy()
 	r.options, err = r.u.guards()
 	return r, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/diskwipe"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
@@ -87,7 +88,7 @@ func (r *Removal) diskNotes(s situation) (notes []upgrade.Finding) {
 func (r *Removal) notePending(all preflight.DataWipe) error {
 	disks := slices.Clone(all.Skipped)
 	for _, d := range all.Disks {
-		disks = append(disks, r.describePending(r.id, d, removalCommand(r.RemovalRequest)))
+		disks = append(disks, r.describePending(r.id, d, commandline.OfRemoval(r.RemovalRequest)))
 	}
 	if len(disks) == 0 {
 		return nil
@@ -111,7 +112,7 @@ func (r *Removal) findLeftDisks() ([]store.SkippedDisk, error) {
 	left, again := history[i].Wiped.Skipped, r.RemovalRequest
 	for _, w := range history[i].Wiped.Disks {
 		if again.WipeDataDisks = w.Method; !w.Verified {
-			left = append(left, r.describePending(history[i].ID, w.Disk, removalCommand(again)))
+			left = append(left, r.describePending(history[i].ID, w.Disk, commandline.OfRemoval(again)))
 		}
 	}
 	return left, nil

@@ -28,18 +28,6 @@ func (r *Removal) action() preflight.Action {
 	return preflight.Remove
 }
 
-// command returns the command that continues this removal.
-func (r *Removal) command() string {
-	command := "provision remove " + r.node.Name + " --cluster " + r.node.Cluster
-	if r.ToMaintenance {
-		command += " --to-maintenance"
-	}
-	if r.WipeDataDisks != "" {
-		command += " --wipe-data-disks=" + r.WipeDataDisks
-	}
-	return command
-}
-
 // unconfigured is how a node boots once its machine config is gone.
 type unconfigured struct {
 	// obstacle says why it would not wait in maintenance mode, or why that is unknown.

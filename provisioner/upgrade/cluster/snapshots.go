@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/cluster/live"
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -75,7 +76,7 @@ func (u *Upgrade) checkSnapshotStorage(ctx context.Context, o upgrade.Options, p
 	}
 	waived := u.asked
 	waived.NoSnapshot = true
-	command := rolloutCommand(u.kind(), waived)
+	command := commandline.OfRollout(u.kind(), waived)
 	if plan.Continues != "" {
 		command = rollout.ResumeCommand(plan.Cluster) + " --no-snapshot"
 	}
@@ -92,5 +93,5 @@ func (r *Removal) snapshotFindings(ctx context.Context, s situation) []upgrade.F
 	}
 	waived := r.RemovalRequest
 	waived.NoSnapshot = true
-	return r.u.storageFindings(ctx, r.options, removalCommand(waived))
+	return r.u.storageFindings(ctx, r.options, commandline.OfRemoval(waived))
 }

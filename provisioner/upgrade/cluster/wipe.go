@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/diskwipe"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/observation"
@@ -47,7 +48,7 @@ func NewWipe(ctx context.Context, o Options, r web.WipeRequest) (*Wipe, error) {
 		EvictBarePods: r.EvictBarePods, DrainTimeout: r.DrainTimeout,
 	}
 	u := newUpgrade(ctx, o)
-	w := &Wipe{request: r, method: method, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.live, u: u, again: wipeCommand(r), state: upgrade.Upgrading}}
+	w := &Wipe{request: r, method: method, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.live, u: u, again: commandline.OfWipe(r), state: upgrade.Upgrading}}
 	var known bool
 	if w.node, known = u.live.FindMember(func(n inventory.Node) bool { return n.Name == r.Node }); !known {
 		return nil, web.Invalid(fmt.Errorf("the inventory has no node %s in %s", r.Node, r.Cluster), "")
@@ -97,19 +98,11 @@ func (w *Wipe) planDisks() (refusals []preflight.Refusal, err error) {
 		if w.consent.Data.Disks, err = preflight.SelectDisks(w.machine, w.request.Disks); err != nil {
 			return nil, web.Invalid(err, "")
 		}
-		w.request.Disks = stableNames(w.consent.Data.Disks)
-		w.again = wipeCommand(w.request)
+		w.request.Disks = diskwipe.StableNames(w.consent.Data.Disks)
+		w.again = commandline.OfWipe(w.request)
 	}
 	_, refusals = preflight.Check(w.machine, preflight.WipeData, w.consent)
 	return refusals, nil
-}
-
-// stableNames are for the commands that we print, because a path may be another disk's after a reboot.
-func stableNames(disks []store.DataDisk) (names []string) {
-	for _, d := range disks {
-		names = append(names, d.ID)
-	}
-	return names
 }
 
 // planGuards returns what the cluster has against the wipe of a member, and plans its reboot if it needs one.
@@ -216,5 +209,5 @@ func (w *Wipe) remedy(found []upgrade.Finding) string {
 			return ""
 		}
 	}
-	return wipeCommand(r)
+	return commandline.OfWipe(r)
 }

@@ -11,3 +11,5 @@ func TestTheDaemonNeedsNoFallback(t *testing.T) {
 	t.Parallel()
 	adapttest.CheckWhole[controller](t, new(daemon.Daemon))
 }
+
+var _ resumer = (*daemon.Daemon)(nil)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // commands writes the command lines that the pages propose. Its value is the flags that lead to this daemon.
@@ -43,4 +44,16 @@ func (c commands) forNodes(a action, cluster string, nodes []string) string {
 
 func (c commands) console(cluster, node string) string {
 	return c.line([]string{"console", node, "--cluster", cluster, "--open"})
+}
+
+// complete adds the flags to the commands of a condition. A rotation from git gets none, because it runs in the operator's clone.
+func (c commands) complete(plain web.Condition) web.Condition {
+	whole := plain.Via(c...)
+	for i, b := range plain.Blockers {
+		if plain.Commit != "" && strings.HasPrefix(b.Command, "provision cluster rotate ") {
+			whole.Blockers[i].Command = b.Command
+			whole.Next = whole.Blockers[0].Command
+		}
+	}
+	return whole
 }

@@ -16,17 +16,21 @@ func readConditions(ctx context.Context, c controller, clusters []string, now ti
 	if c.conditions != nil {
 		return c.conditions.Conditions(ctx, "")
 	}
-	return condition.Read(ctx, c, clusters, now)
+	return condition.Read(ctx, c, nil, clusters, now)
 }
 
 // clusterCondition is a condition whose commands lead to this daemon.
-type clusterCondition struct{ web.Condition }
+type clusterCondition struct {
+	web.Condition
+	// MayResume shows the button.
+	MayResume bool
+}
 
 func (s *snapshot) condition(cluster string, c commands) clusterCondition {
 	if i := slices.IndexFunc(s.conditions, func(c web.Condition) bool { return c.Cluster == cluster }); i >= 0 {
-		return clusterCondition{s.conditions[i].Via(c...)}
+		return clusterCondition{Condition: c.complete(s.conditions[i])}
 	}
-	return clusterCondition{web.Condition{Cluster: cluster, Status: web.ConditionUnknown}}
+	return clusterCondition{Condition: web.Condition{Cluster: cluster, Status: web.ConditionUnknown}}
 }
 
 var conditionGroups = map[web.ConditionStatus]group{
@@ -43,13 +47,13 @@ func (c clusterCondition) Outcome() outcome {
 var blockerKinds = map[string]needKind{
 	web.BlockerRestore: needStopped, web.BlockerRejected: needRefused, web.BlockerRemoval: needStopped, web.BlockerRolloutFailed: needStopped,
 	web.BlockerRolloutStopped: needStopped, web.BlockerSuspended: needSuspended, web.BlockerRolloutBlocked: needBlocked,
-	web.BlockerRotation: needStopped,
+	web.BlockerRotation: needPerson,
 	web.BlockerCordoned: needWarning, web.BlockerBackup: needBackup, web.BlockerSettings: needWarning, web.BlockerUnmanaged: needWarning,
 }
 
 func (l *needList) addBlockers(now *snapshot, c commands) {
 	for _, one := range now.conditions {
-		for _, b := range one.Via(c...).Blockers {
+		for _, b := range c.complete(one).Blockers {
 			kind, listed := blockerKinds[b.Code]
 			if !listed || b.Reason == string(upgrade.CodeHeld) { // a hold has its own row
 				continue
@@ -63,4 +67,11 @@ func (l *needList) addBlockers(now *snapshot, c commands) {
 			l.add(n)
 		}
 	}
+}
+
+// findBlockingRuns returns the stopped or failed runs of some blockers.
+func findBlockingRuns(now *snapshot, blockers []web.Blocker) []runRow {
+	return slices.DeleteFunc(runRows(now), func(run runRow) bool {
+		return run.ID == "" || !slices.ContainsFunc(blockers, func(b web.Blocker) bool { return b.Run == run.ID })
+	})
 }

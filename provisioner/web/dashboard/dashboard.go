@@ -17,6 +17,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -112,6 +113,7 @@ type site struct {
 	hub       *hub
 	viewers   chan struct{} // has an element for each live page
 	mux       *http.ServeMux
+	resumer   resumer // nil if the Controller is none
 }
 
 // New returns the handler for all pages. It belongs at the root of a server. Package web decides who
@@ -132,6 +134,7 @@ func New(o Options) (http.Handler, error) {
 	s := &site{
 		opts: o, templates: templates, snapshots: newSnapshotCache(adaptController(o.Control), o.Now), hub: newHub(o.Control), viewers: make(chan struct{}, o.MaxViewers),
 	}
+	s.resumer = adapt.Or[resumer](o.Control, nil)
 	s.mux = s.routes()
 	s.mux.Handle("GET /static/", files)
 	return s.mux, nil
@@ -147,6 +150,7 @@ func (s *site) routes() *http.ServeMux {
 		"GET /nodes/{cluster}/{node}":          s.node,
 		"GET /nodes/{cluster}/{node}/log":      s.kernelLog,
 		"GET /nodes/{cluster}/{node}/hardware": s.hardware,
+		"GET /clusters/{cluster}/resume":       s.resumePage,
 		"GET /unknown":                         s.ofFleet(s.unknown),
 		"GET /collisions":                      s.ofFleet(s.collisions),
 		"GET /inventory":                       s.ofFleet(s.inventory),
@@ -159,6 +163,7 @@ func (s *site) routes() *http.ServeMux {
 	for pattern, handle := range map[string]formHandler{
 		"POST /nodes/{cluster}/{node}/hold":    s.hold,
 		"POST /nodes/{cluster}/{node}/release": s.release,
+		"POST /clusters/{cluster}/resume":      s.resume,
 		"POST /runs/{id}/stop":                 s.stop,
 		"POST /inventory/reload":               s.reload,
 		"POST /":                               s.noForm,

@@ -26,6 +26,8 @@ var notices = map[string]string{
 	"released":    "Released. Runs may work on this node again.",
 	"stopped":     "Stopped. To continue the run, use `provision resume --cluster NAME`.",
 	"interrupted": "Stopped. To continue, run the same command again.",
+	"resumed":     "Resumed.",
+	"changed":     "The plan has changed, and nothing was resumed. Review it again.",
 	"reload":      "The daemon is reading the inventory now.",
 }
 
@@ -37,12 +39,16 @@ func noticeOf(query url.Values) string {
 	return notices[query.Get("done")]
 }
 
+func errReadOnly() error {
+	return &web.Error{Code: web.CodeForbidden, Message: "Your access is read-only.", Hint: "sign in with the admin token"}
+}
+
 // form accepts a form from a viewer who may act, and redirects to the next page.
 func (s *site) form(handle formHandler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		viewer := s.opts.Viewer(r.Context())
 		if !viewer.MayAct {
-			s.fail(w, r, &web.Error{Code: web.CodeForbidden, Message: "Your access is read-only.", Hint: "sign in with the admin token"})
+			s.fail(w, r, errReadOnly())
 			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxForm)

@@ -101,7 +101,7 @@ func compareVersions(a, b string) int {
 func groupRank(n nodeRow) int { return slices.Index(groups, groupOf(n.State())) }
 
 // nodes is the page with the nodes of a cluster, or with all nodes.
-func (s *site) nodes(now *snapshot, r *http.Request, _ Viewer) (page, error) {
+func (s *site) nodes(now *snapshot, r *http.Request, v Viewer) (page, error) {
 	d := nodesData{Cluster: r.PathValue("cluster"), Query: readNodeQuery(r.URL.Query()), Filters: nodeFilters()}
 	p := page{title: "All nodes", section: "nodes", template: "nodes", cluster: d.Cluster}
 	path := "/nodes"
@@ -116,8 +116,14 @@ func (s *site) nodes(now *snapshot, r *http.Request, _ Viewer) (page, error) {
 		}
 		d.History, d.Drift, d.Backup = past, driftOf(now, d.Cluster, ""), now.backup(d.Cluster)
 		d.Condition = now.condition(d.Cluster, s.opts.Flags)
-		p.parts = append(p.parts, part{template: "condition", data: d.Condition})
+		d.Condition.MayResume = v.MayAct && s.resumer != nil && isResumable(d.Condition.Condition)
 		d.Runs = slices.DeleteFunc(activeRuns(now), func(run runRow) bool { return run.Cluster != d.Cluster })
+		if len(d.Runs) > 0 { // they have its progress
+			d.Condition.Running = ""
+		} else {
+			d.Runs = findBlockingRuns(now, d.Condition.Blockers)
+		}
+		p.parts = append(p.parts, part{template: "condition", data: d.Condition})
 		p.parts = append(p.parts, part{template: "history", data: d.History}, part{template: "drift", data: d.Drift}, part{template: "backup", data: d.Backup})
 	}
 	d.fill(now, path)

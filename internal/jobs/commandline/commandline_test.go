@@ -1,4 +1,4 @@
-package cluster
+package commandline
 
 import (
 	"reflect"
@@ -28,9 +28,9 @@ func checkFields[T any](t *testing.T, command func(T) string, except ...string) 
 
 func TestI16APrintedCommandKeepsEveryFlagOfItsRequest(t *testing.T) {
 	t.Parallel()
-	checkFields(t, removalCommand, "Digest")
+	checkFields(t, OfRemoval, "Digest")
 	checkFields(t, func(r web.UpgradeRequest) string {
 		kind, _ := r.Kind() // one field names one kind
-		return rolloutCommand(rollout.Of(kind), r)
+		return OfRollout(rollout.Of(kind), r)
 	}, "Digest")
 }

@@ -1,4 +1,5 @@
-package cluster
+// Package commandline writes the request of a job as the command that makes it.
+package commandline
 
 import (
 	"maps"
@@ -11,12 +12,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// rolloutCommand returns the command line that makes a request. It keeps every flag, so that a selection never grows (I16).
-func rolloutCommand(kind rollout.Kind, r web.UpgradeRequest) string {
-	if r.Method == MethodDisk {
+// OfRollout returns the command line that makes a request. It keeps every flag, so that a selection never grows (I16).
+func OfRollout(kind rollout.Kind, r web.UpgradeRequest) string {
+	if r.Method == "disk" { // the default
 		r.Method = ""
 	}
-	return commandLine(kind.Command, r.Cluster, map[string]string{
+	return format(kind.Command, r.Cluster, map[string]string{
 		"node": r.Nodes, "selector": r.Selector, "exclude": r.Exclude, "to": r.To, "kubernetes": r.ToKubernetes, "method": r.Method, "api": r.API,
 		"max-unavailable": r.MaxUnavailable, "canary": r.Canary, "order": r.Order, "running-kubernetes": r.KubernetesVersion,
 		"allow-breaking": r.AllowBreaking, "manifests": r.Manifests, "gate-timeout": r.GateTimeout, "pull-timeout": r.PullTimeout,
@@ -29,21 +30,21 @@ func rolloutCommand(kind rollout.Kind, r web.UpgradeRequest) string {
 	})
 }
 
-// removalCommand is rolloutCommand for a removal.
-func removalCommand(r web.RemovalRequest) string {
-	return commandLine("remove "+r.Node, r.Cluster, map[string]string{"drain-timeout": r.DrainTimeout, "wipe-volumes": r.WipeVolumes}, map[string]bool{
+// OfRemoval is OfRollout for a removal.
+func OfRemoval(r web.RemovalRequest) string {
+	return format("remove "+r.Node, r.Cluster, map[string]string{"drain-timeout": r.DrainTimeout, "wipe-volumes": r.WipeVolumes}, map[string]bool{
 		"dead": r.Dead, "to-maintenance": r.ToMaintenance, "accept-dhcp": r.AcceptDHCP, "accept-data-loss": r.AcceptDataLoss,
 		"evict-bare-pods": r.EvictBarePods, "outside-window": r.OutsideWindow, "no-snapshot": r.NoSnapshot,
 		"wipe-data-disks=" + r.WipeDataDisks: r.WipeDataDisks != "",
 	})
 }
 
-// wipeCommand is rolloutCommand for a wipe.
-func wipeCommand(r web.WipeRequest) string {
+// OfWipe is OfRollout for a wipe.
+func OfWipe(r web.WipeRequest) string {
 	if r.Method == string(talos.WipeFast) {
 		r.Method = ""
 	}
-	return commandLine("wipe "+r.Node, r.Cluster, map[string]string{
+	return format("wipe "+r.Node, r.Cluster, map[string]string{
 		"disk": strings.Join(r.Disks, ","), "method": r.Method, "wipe-volumes": r.WipeVolumes, "drain-timeout": r.DrainTimeout,
 	}, map[string]bool{
 		"reboot": r.Reboot, "skip-checks": r.SkipChecks, "outside-window": r.OutsideWindow, "no-drain": r.NoDrain, "no-health": r.NoHealth,
@@ -51,8 +52,8 @@ func wipeCommand(r web.WipeRequest) string {
 	})
 }
 
-// commandLine leaves out the flags that are empty or false.
-func commandLine(command, cluster string, values map[string]string, switches map[string]bool) string {
+// format leaves out the flags that are empty or false.
+func format(command, cluster string, values map[string]string, switches map[string]bool) string {
 	words := append(strings.Fields("provision "+command), "--cluster", cluster)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if values[name] != "" {

@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// This file continues the jobs that destroy data. Each is planned and confirmed again, like the command that began it (I15).
+
+// findJobNodes returns the nodes of the unfinished removal, wipe or reinstallation, or "".
+func (r *resumption) findJobNodes() string {
+	switch {
+	case r.plan.Removal != nil:
+		return r.plan.Removal.Node
+	case r.plan.Wipe != nil:
+		return r.plan.Wipe.Node
+	case r.reinstalls():
+		return r.plan.Install.Reinstall
+	}
+	return ""
+}
+
+// continueJob finishes a removal, a wipe, a reinstallation or a restore. Only then does it lift the suspensions, so that no rollout gets in its way.
+func (r *resumption) continueJob(ctx context.Context) (err error) {
+	s := r.s
+	if nodes := r.findJobNodes(); nodes != "" {
+		say(s.errOut, "continuing the unfinished job on %s; to give it up instead, run `%s`\n", nodes, s.flags.propose("resume", "--exclude", nodes))
+	}
+	switch removal, wipe := r.plan.Removal, r.plan.Wipe; {
+	case removal != nil:
+		removal.OutsideWindow = r.changes.OutsideWindow
+		removal.NoSnapshot = removal.NoSnapshot || r.changes.NoSnapshot
+		err = s.removeNode(ctx, removeFlags{RemovalRequest: *removal})
+	case wipe != nil:
+		wipe.OutsideWindow = r.changes.OutsideWindow
+		wipe.NoSnapshot = wipe.NoSnapshot || r.changes.NoSnapshot
+		wipe.NoHealth = wipe.NoHealth || r.changes.NoHealth
+		err = s.wipeDisks(ctx, *wipe, "")
+	case r.reinstalls():
+		err = r.continueInstall(ctx)
+	default: // the cluster's record has its snapshot and its flags
+		err = s.restoreCluster(ctx, restoreFlags{})
+	}
+	if err != nil || s.flags.dryRun {
+		return err
+	}
+	return s.withDaemon(ctx, s.needToSuspend(), func(ctx context.Context, d client) error {
+		defer s.tellCondition(ctx, d)
+		return r.lift(ctx, d)
+	})
+}
+
+func (r *resumption) giveUpJob(ctx context.Context) error {
+	s, node := r.s, r.findJobNodes()
+	if s.flags.dryRun {
+		return tell(s.out, "The unfinished job on %s would be given up, and the suspensions lifted.\n", node)
+	}
+	n := s.needToSuspend()
+	n.duty, n.inUse = daemon.Works, exitRefused
+	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
+		errCleanUp := r.cleanUp(ctx, d)
+		if err := r.lift(ctx, d); err != nil {
+			return err
+		}
+		say(s.errOut, "gave up the unfinished job on %s; its finished steps are not undone\n", node)
+		return errCleanUp
+	})
+}
+
+func (r *resumption) continueInstall(ctx context.Context) error {
+	f, request := &r.s.flags, *r.plan.Install
+	request.OutsideWindow = r.changes.OutsideWindow
+	f.nodes, f.until, f.maxFailures = request.Nodes, request.Until, request.MaxFailures
+	if !f.dryRun && !f.yes && !r.s.terminal && !r.reinstalls() {
+		say(r.s.errOut, "the stopped installation needs a confirmation, and there is no terminal: run `%s`\n", f.propose("install", "--yes"))
+		return nil
+	}
+	return r.s.install(ctx, request)
+}
+
+// reinstalls reports whether the stopped installation wipes nodes.
+func (r *resumption) reinstalls() bool {
+	return r.before.Has(web.BlockerInstallStopped) && r.plan.Install != nil && r.plan.Install.Reinstall != ""
+}

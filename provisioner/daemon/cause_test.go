@@ -1,0 +1,19 @@
+package daemon
+
+import (
+	"testing"
+
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func TestOnlyTheOneCommitAfterASyncedOneIsBlamed(t *testing.T) {
+	t.Parallel()
+	d := watching(t)
+	d.noteSync(web.Comparison{Cluster: "demo"}, source.Generation{Commit: &source.Commit{Hash: "a"}})
+	for parent, want := range map[string]string{"a": "a..c", "b": ""} {
+		if got := d.findCause("demo", source.Generation{Commit: &source.Commit{Hash: "c", Parent: parent}}); got != want {
+			t.Errorf("after %s: the cause is %q, want %q", parent, got, want)
+		}
+	}
+}

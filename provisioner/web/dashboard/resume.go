@@ -1,0 +1,133 @@
+package dashboard
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/cluster/condition"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// resumer is a Controller that can do what `provision resume` does for a rollout.
+type resumer interface {
+	web.Resumer
+	web.Suspender
+	web.Comparer
+	FetchInventory(ctx context.Context) (web.InventoryInfo, error)
+	SummarizeUpgrade(ctx context.Context, r web.UpgradeRequest) (summary web.Rollout, digest string, err error)
+	StartUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error)
+}
+
+// isResumable leaves the jobs that wipe disks to the command line, whose plan lists what is lost.
+func isResumable(c web.Condition) bool {
+	isWipe := slices.ContainsFunc(c.Blockers, func(b web.Blocker) bool { return b.Reason == string(upgrade.SoftwareWipe) })
+	return strings.HasPrefix(c.Next, rollout.ResumeCommand(c.Cluster)) && !isWipe && !c.Has(web.BlockerInstallStopped, web.BlockerRemoval)
+}
+
+// resumePlan is what the button would do.
+type resumePlan struct {
+	Cluster   string
+	Inventory web.InventoryInfo
+	Steps     []string
+	Rollouts  []web.Rollout
+	// Digest changes with the commit, the suspensions and the plan of the rollout.
+	Digest string
+
+	web.Resumption
+}
+
+func (s *site) planResume(ctx context.Context, name string) (p resumePlan, err error) {
+	if s.resumer == nil {
+		return p, web.NotFound("This controller cannot resume a cluster.")
+	}
+	p.Cluster = name
+	if p.Inventory, err = s.resumer.FetchInventory(ctx); err != nil {
+		return p, err
+	}
+	if err := condition.RefuseRejected(p.Inventory); err != nil {
+		return p, err
+	}
+	if p.Resumption, err = s.resumer.PlanResume(ctx, name); err != nil {
+		return p, err
+	}
+	if p.Removal != nil || p.Wipe != nil {
+		return p, web.Invalid(errors.New("the unfinished job wipes disks"), "run `"+rollout.ResumeCommand(name)+"`")
+	}
+	suspensions, err := s.resumer.Suspensions(ctx)
+	if err != nil {
+		return p, err
+	}
+	for _, one := range suspensions {
+		if one.Cluster == name {
+			p.Steps = append(p.Steps, "Lift this suspension: "+one.Text())
+		}
+	}
+	if p.Withdrawn {
+		p.Steps = append(p.Steps, "End the last rollout, because the inventory no longer asks for it.")
+	}
+	if p.cleansUp() {
+		p.Steps = append(p.Steps, "Uncordon the healthy nodes that provision has cordoned.")
+	}
+	p.Digest = record.Fingerprint(append([]string{p.Inventory.Generation}, p.Steps...)...)
+	if p.Rollout == nil {
+		return p, nil
+	}
+	summary, digest, err := s.resumer.SummarizeUpgrade(ctx, *p.Rollout)
+	p.Rollouts, p.Rollout.Digest = []web.Rollout{summary}, digest
+	p.Digest += digest
+	return p, err
+}
+
+func (p resumePlan) cleansUp() bool { return p.Rollout == nil && !p.Continues }
+
+// resumePage shows the plan. It has no live parts, because a plan asks every node.
+func (s *site) resumePage(r *http.Request, v Viewer) (page, error) {
+	if !v.MayAct {
+		return page{}, errReadOnly()
+	}
+	name := r.PathValue("cluster")
+	shown := page{title: "Resume " + name, section: "fleet", template: "resume"}
+	if r.Context().Value(captureKey{}) != nil {
+		return shown, nil
+	}
+	plan, err := s.planResume(r.Context(), name)
+	if err != nil {
+		return page{}, err
+	}
+	compared, err := s.resumer.Compare(r.Context(), name)
+	for _, next := range compared.Rollouts {
+		isContinued := plan.Rollout != nil && plan.Rollouts[0].Kind == next.Kind
+		if next.Automatic && !isContinued {
+			plan.Rollouts = append(plan.Rollouts, next)
+		}
+	}
+	shown.data = plan
+	return shown, err
+}
+
+func (s *site) resume(r *http.Request, _ Viewer) (string, error) {
+	ctx, name := r.Context(), r.PathValue("cluster")
+	plan, err := s.planResume(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	if plan.Digest != r.PostForm.Get("digest") {
+		return clusterURL(name) + "/resume?done=changed", nil
+	}
+	if plan.cleansUp() {
+		_, err = s.resumer.CleanUp(ctx, name)
+	}
+	if err == nil {
+		_, err = s.resumer.Resume(ctx, name)
+	}
+	if err == nil && plan.Rollout != nil {
+		_, err = s.resumer.StartUpgrade(ctx, *plan.Rollout)
+	}
+	return clusterURL(name) + "?done=resumed", err
+}

@@ -1,0 +1,102 @@
+package dashboard_test
+
+import (
+	"context"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/provisioner/web/dashboard"
+	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
+)
+
+// stoppedControl has a stopped rollout, and notes the calls that change something.
+type stoppedControl struct {
+	*dashboardtest.Control
+	web.Resumer
+	inventory web.InventoryInfo
+	calls     []string
+}
+
+func (c *stoppedControl) FetchInventory(context.Context) (web.InventoryInfo, error) {
+	return c.inventory, nil
+}
+
+func (*stoppedControl) Compare(context.Context, string) (web.Comparison, error) {
+	return web.Comparison{}, nil
+}
+
+func (*stoppedControl) Suspend(context.Context, string, string) (web.Suspension, error) {
+	return web.Suspension{}, nil
+}
+
+func (*stoppedControl) PlanResume(_ context.Context, name string) (web.Resumption, error) {
+	return web.Resumption{Rollout: &web.UpgradeRequest{Cluster: name, Continue: true}}, nil
+}
+
+func (*stoppedControl) SummarizeUpgrade(context.Context, web.UpgradeRequest) (web.Rollout, string, error) {
+	return web.Rollout{Reboots: 7}, "d1", nil
+}
+
+func (c *stoppedControl) Resume(context.Context, string) ([]web.Suspension, error) {
+	c.calls = append(c.calls, "lift")
+	return nil, nil
+}
+
+func (c *stoppedControl) StartUpgrade(_ context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error) {
+	c.calls = append(c.calls, "start "+r.Digest)
+	return web.UpgradeInfo{}, nil
+}
+
+func TestI26TheResumeButtonStartsOnlyThePlanThatItHasShown(t *testing.T) {
+	t.Parallel()
+	const path = "/clusters/k8s-prod/resume"
+	control := &stoppedControl{Control: dashboardtest.New(dashboardtest.FailedRollout(moment))}
+	send := func(viewer func(context.Context) dashboard.Viewer, method, path, form string) string {
+		h, err := dashboard.New(dashboard.Options{Control: control, Viewer: viewer, Now: func() time.Time { return moment }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, w := httptest.NewRequestWithContext(t.Context(), method, path, strings.NewReader(form)), httptest.NewRecorder()
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		h.ServeHTTP(w, r)
+		return w.Body.String()
+	}
+	if !strings.Contains(send(admin, "GET", "/clusters/k8s-prod", ""), path) || strings.Contains(send(reader, "GET", "/clusters/k8s-prod", ""), path) {
+		t.Error("the button is not for admins, and only for them")
+	}
+	shown := send(admin, "GET", path, "")
+	digest := regexp.MustCompile(`name="digest" value="(\w+)"`).FindStringSubmatch(shown)
+	if digest == nil || !strings.Contains(shown, "Reboots: 7") {
+		t.Fatal(shown)
+	}
+	form := "digest=" + digest[1]
+	send(reader, "POST", path, form)
+	for _, changed := range []web.InventoryInfo{{Generation: "newer"}, {Refused: &web.Refusal{Reason: "invalid"}}} {
+		control.inventory = changed
+		send(admin, "POST", path, form)
+	}
+	if len(control.calls) > 0 {
+		t.Fatalf("without a confirmed plan: %q", control.calls)
+	}
+	control.inventory = web.InventoryInfo{}
+	send(admin, "POST", path, form)
+	if !slices.Equal(control.calls, []string{"lift", "start d1"}) {
+		t.Errorf("the calls are %q", control.calls)
+	}
+}
+
+func TestTheOnlyBarOfAClusterInARolloutIsItsProgress(t *testing.T) {
+	t.Parallel()
+	for _, data := range []dashboardtest.Data{dashboardtest.RunningRollout(moment), dashboardtest.FailedRollout(moment)} {
+		p, bar := serve(t, data, nil), regexp.MustCompile(`<svg class="bar".*?</svg>`)
+		got, want := bar.FindAllString(p.get("/clusters/k8s-prod"), -1), bar.FindString(p.get("/runs/"+data.Upgrades[0].ID))
+		if !slices.Equal(got, []string{want}) {
+			t.Errorf("the bars are %q, want %q", got, want)
+		}
+	}
+}

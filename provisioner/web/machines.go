@@ -1,0 +1,23 @@
+package web
+
+import (
+	"context"
+	"errors"
+
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+type machineKeeper interface {
+	StoredMachines(ctx context.Context) ([]store.Machine, error)
+}
+
+// readMachines rebuilds them from the node records of an older daemon, which lack the machines that it has not installed.
+func (c *Client) readMachines(ctx context.Context, holds []store.Hold) (*machines.Known, error) {
+	all, err := get[[]store.Machine](ctx, c, "/machines", nil)
+	if !errors.Is(err, ErrNotFound) {
+		return machines.New(all, holds), err
+	}
+	records, err := c.Nodes(ctx, "")
+	return machines.Told(records, holds), err
+}
