@@ -255,7 +255,7 @@ func (h *history) commit(n inventory.Node) {
 	for _, d := range declared {
 		h.note("git names " + d.software.String() + " " + d.in(g.Tree))
 	}
-	if h.daemon != nil {
+	if h.daemon != nil && !h.betweenPolls {
 		h.daemon.Apply(g)
 	}
 }

@@ -36,6 +36,8 @@ type site struct {
 	onRun func(*job) func(error)
 	// beforeStart is called while no daemon runs.
 	beforeStart func()
+	// betweenPolls keeps commits from the daemon until it asks. Only the history's goroutine uses it.
+	betweenPolls bool
 }
 
 // serve runs a daemon until ctx ends, and another one some time after each kill.
@@ -75,8 +77,15 @@ func (r repository) Load(context.Context) (g source.Generation, _ error) {
 }
 func (repository) Run(context.Context) error { return nil }
 func (repository) Status() source.Status     { return source.Status{} }
-func (repository) Reload()                   {}
 func (repository) Name() string              { return "the model" }
+
+// Reload delivers a commit that no poll has found yet.
+func (r repository) Reload() {
+	if r.s.betweenPolls {
+		r.s.betweenPolls = false
+		r.s.daemon.Apply(r.s.git)
+	}
+}
 
 // nothingBoots is the prober and the boot services of a site in which nothing is installed.
 type nothingBoots struct{ talos.Prober }
@@ -109,7 +118,7 @@ func (s *site) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generat
 	j.request, j.o.Cluster, j.o.Continue, j.o.Stops, j.o.Downgrade = r, r.Cluster, r.Continue, r.Stops, r.Downgrade
 	j.o.Publish = publish
 	j.obey(g.Tree)
-	j.o.Configs = configsOf(s.world, g.Tree.Nodes[0].MachineConfig)
+	j.o.Configs = spelledConfigs{configsOf(s.world, g.Tree.Nodes[0].MachineConfig), g.Tree.Nodes[0]}
 	var run upgrade.Run
 	s.with(func() { run = s.run })
 	switch {
@@ -135,12 +144,18 @@ func (s *site) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generat
 
 // Fingerprint and AskedValues let the daemon follow the values of a config.
 func (*site) Fingerprint(_ source.Generation, n inventory.Node) (string, error) {
-	return n.MachineConfig, nil
+	return n.MachineConfig + n.VersionContract, nil
 }
 
 func (*site) AskedValues(_ source.Generation, n inventory.Node, values []string) ([]string, error) {
 	wanted := configsOf(nil, n.MachineConfig).wanted
-	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return v != "live="+wanted.live && v != "late="+wanted.late }), nil
+	config, err := spellConfig(wanted.live, n)
+	return slices.DeleteFunc(slices.Clone(values), func(v string) bool {
+		if late, isLate := strings.CutPrefix(v, "late="); isLate {
+			return late != wanted.late
+		}
+		return len(config.AsksFor([]string{v})) == 0
+	}), err
 }
 
 // obey takes the options from the section upgrade of an inventory.

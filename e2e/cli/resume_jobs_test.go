@@ -1,0 +1,57 @@
+package cli_test
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func TestI18ResumeContinuesAJobWithTheFlagsThatBeganIt(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"remove node-02 --wipe-data-disks=zeroes", "wipe node-02 --disk vdb --method zeroes", "install --reinstall node-02,node-03 --wipe-data-disks=zeroes"} {
+		t.Run(line, func(t *testing.T) {
+			t.Parallel()
+			var zeroed atomic.Int32
+			began, proceed := make(chan struct{}), make(chan struct{})
+			begin := sync.OnceFunc(func() { close(began) })
+			s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Clusters: prodOf(1, 2).Clusters, Adjust: func(m *fleet.Machine) {
+				m.AddFormat("/dev/vdb", "xfs")
+				m.WriteZeroes = func(ctx context.Context, device string) error {
+					begin()
+					select {
+					case <-proceed:
+					case <-ctx.Done():
+						return ctx.Err()
+					}
+					if device == "/dev/vdb" {
+						zeroed.Add(1)
+					}
+					return nil
+				}
+			}})
+			startDaemon(t, s.Fleet)
+			ended := make(chan result, 1)
+			go func() { ended <- s.provision(append(strings.Fields(line), "--yes")...) }()
+			select {
+			case <-began:
+			case r := <-ended:
+				t.Fatalf("no disk was zeroed: %+v", r)
+			}
+			s.provision("stop").says(t, exitDone)
+			<-ended
+			close(proceed)
+			s.provision("resume", "--yes").says(t, exitDone)
+			if want := strings.Count(line, "node-0"); int(zeroed.Load()) < want || s.machine("node-02").LeftOn("/dev/vdb") != nil {
+				t.Errorf("%d disks were zeroed, want %d", zeroed.Load(), want)
+			}
+			if c := shownCondition(t, s.Fleet); c.Status == web.ConditionSuspended {
+				t.Errorf("the condition is %+v", c)
+			}
+		})
+	}
+}
