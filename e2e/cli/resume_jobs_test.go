@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
@@ -53,5 +54,29 @@ func TestI18ResumeContinuesAJobWithTheFlagsThatBeganIt(t *testing.T) {
 				t.Errorf("the condition is %+v", c)
 			}
 		})
+	}
+}
+
+func TestI19ASuspensionDuringAResumedJobOutlastsIt(t *testing.T) {
+	t.Parallel()
+	var duringWipe atomic.Pointer[func()]
+	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Clusters: prodOf(1, 1).Clusters, Adjust: func(m *fleet.Machine) {
+		m.AddFormat("/dev/vdb", "xfs")
+		m.WriteZeroes = func(context.Context, string) error {
+			act := duringWipe.Load()
+			if act == nil {
+				return syscall.EIO
+			}
+			(*act)()
+			return nil
+		}
+	}})
+	startDaemon(t, s.Fleet)
+	s.remove("node-02", "--wipe-data-disks=zeroes", "--yes").says(t, exitFailed)
+	suspend := func() { s.provision("suspend", "--reason", "freeze").says(t, exitDone) }
+	duringWipe.Store(&suspend)
+	s.provision("resume", "--yes").says(t, exitDone, "freeze")
+	if c := shownCondition(t, s.Fleet); !c.Has(web.BlockerSuspended) {
+		t.Errorf("the condition is %+v", c)
 	}
 }

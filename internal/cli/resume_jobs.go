@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"slices"
 
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -23,8 +24,12 @@ func (r *resumption) findJobNodes() string {
 }
 
 // continueJob finishes a removal, a wipe, a reinstallation or a restore. Only then does it lift the suspensions, so that no rollout gets in its way.
-func (r *resumption) continueJob(ctx context.Context) (err error) {
+func (r *resumption) continueJob(ctx context.Context) error {
 	s := r.s
+	earlier, err := askDaemon(ctx, s, func(d client) ([]web.Suspension, error) { return d.suspensions(ctx, s.flags.cluster) })
+	if err != nil {
+		return err
+	}
 	if nodes := r.findJobNodes(); nodes != "" {
 		say(s.errOut, "continuing the unfinished job on %s; to give it up instead, run `%s`\n", nodes, s.flags.propose("resume", "--exclude", nodes))
 	}
@@ -48,8 +53,22 @@ func (r *resumption) continueJob(ctx context.Context) (err error) {
 	}
 	return s.withDaemon(ctx, s.needToSuspend(), func(ctx context.Context, d client) error {
 		defer s.tellCondition(ctx, d)
-		return r.lift(ctx, d)
+		return r.liftUnlessRenewed(ctx, d, earlier)
 	})
+}
+
+// liftUnlessRenewed leaves a cluster suspended if somebody has suspended it during the job, which may have taken hours (I19).
+func (r *resumption) liftUnlessRenewed(ctx context.Context, d client, earlier []web.Suspension) error {
+	current, err := d.suspensions(ctx, r.s.flags.cluster)
+	if err != nil {
+		return err
+	}
+	for _, one := range current {
+		if !slices.ContainsFunc(earlier, func(old web.Suspension) bool { return old.Since.Equal(one.Since) }) {
+			return nil
+		}
+	}
+	return r.lift(ctx, d)
 }
 
 func (r *resumption) giveUpJob(ctx context.Context) error {
