@@ -238,7 +238,7 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigCreate, Error, "A machine config creates a file outside of /var, or has a file without a valid op, so the installed node never finishes booting."},
 	{RuleConfigFirewall, Error, "The firewall of a machine config blocks all access to the Talos API, or blocks other nodes from etcd, the kubelet, trustd or the APIs."},
 	{RuleConfigTPM, Warning, "A TPM key requires Secure Boot on a node without secureBoot, so its volume gets no key."},
-	{RuleConfigLacks, Warning, "A node with install: true is missing links, documents or keys that most nodes of its role have."},
+	{RuleConfigLacks, Warning, "A node with install: true is missing links, documents or keys that most nodes of its role, or all installed ones, have."},
 	{RuleConfigRestricted, Warning, "A worker has labels or taints that NodeRestriction does not let it set, or a kubelet has such a label in its flag node-labels."},
 	{RuleConfigExempt, Error, "A name appears twice in the PodSecurity exemptions, so the API server does not start."},
 	{RuleConfigManifest, Warning, "An inline manifest cannot be parsed, or has malformed labels or annotations. A config change that adds such a mistake is refused."},

@@ -104,13 +104,9 @@ func (d *deriver) makePatches(how sharing) error {
 		if err := d.use(placed); err != nil {
 			return err
 		}
-		votes := newVotes(how.most)
-		for _, r := range d.Nodes {
-			units, err := d.unitsOf(r, layer, how.links)
-			if err != nil {
-				return err
-			}
-			votes.add(r, layersOf(r.Node)[layer], units)
+		votes, err := d.collectVotes(layer, how)
+		if err != nil {
+			return err
 		}
 		if layer == nodeLayer {
 			votes.markIdle(votes.order)
@@ -119,13 +115,32 @@ func (d *deriver) makePatches(how sharing) error {
 		}
 		elected := votes.elected()
 		votes.markIdle(elected)
-		elected, err := d.withoutOverruled(placed, elected)
+		elected, err = d.withoutOverruled(placed, elected)
 		if err != nil {
 			return err
 		}
 		placed = append(placed, elected...)
 	}
 	return d.use(placed)
+}
+
+func (d *deriver) collectVotes(layer int, how sharing) (*votes, error) {
+	byNode := make([][]unit, 0, len(d.Nodes))
+	for _, r := range d.Nodes {
+		units, err := d.unitsOf(r, layer, how.links)
+		if err != nil {
+			return nil, err
+		}
+		byNode = append(byNode, units)
+	}
+	if layer != nodeLayer {
+		templateNames(byNode)
+	}
+	votes := newVotes(how.most)
+	for i, r := range d.Nodes {
+		votes.add(r, layersOf(r.Node)[layer], byNode[i])
+	}
+	return votes, nil
 }
 
 // use makes the derived patches of some votes.

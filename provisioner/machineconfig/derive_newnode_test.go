@@ -1,6 +1,8 @@
 package machineconfig_test
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -56,9 +58,10 @@ const ownDisk = "machine: {install: {diskSelector: {serial: DISK-NUMBER}}}"
 
 func TestI16ANewNodeDoesNotGetTheDiskThatASelectorOverrules(t *testing.T) {
 	for name, c := range map[string]madeByOthers{
-		"machine.install": {contract: "v1.13", all: []string{ownDisk}},
-		"one node":        {contract: "v1.13", roles: "c", all: []string{ownDisk}},
-		"a document":      {contract: "v1.14", all: []string{inKind("UnattendedInstallConfig", `provisioning: {diskSelector: {match: disk.serial == "DISK-NUMBER"}}`)}},
+		"machine.install":             {contract: "v1.13", all: []string{ownDisk}},
+		"a disk named after its node": {contract: "v1.13", all: []string{"machine: {install: {diskSelector: {serial: SYS-nNUMBER}}}"}},
+		"one node":                    {contract: "v1.13", roles: "c", all: []string{ownDisk}},
+		"a document":                  {contract: "v1.14", all: []string{inKind("UnattendedInstallConfig", `provisioning: {diskSelector: {match: disk.serial == "DISK-NUMBER"}}`)}},
 		"machine.install among documents": {
 			contract: "v1.14", all: []string{inKind("UnattendedInstallConfig", "$patch: delete"), "machine: {install: {disk: /dev/sda, wipe: false}}", ownDisk},
 		},
@@ -196,5 +199,204 @@ func TestASecondNodeHasTheModulesOfTheFirstOrIsToldOfThem(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+var watchdog = inKind("WatchdogTimerConfig", "device: /dev/watchdog0")
+
+const (
+	parallelPulls = "machine: {kubelet: {extraConfig: {serializeImagePulls: false}}}"
+	taggedLogs    = "machine: {logging: {destinations: [{endpoint: 'udp://logs.example.net:514/', format: json_lines, extraTags: {node: nNUMBER}}]}}"
+	namedSANs     = "machine: {certSANs: [127.0.0.1, nNUMBER, api-nNUMBER.example.net]}"
+	ownRack       = "machine: {nodeLabels: {rack: rack-NUMBER}}"
+)
+
+func withInterface(device string) string {
+	return "machine: {network: {interfaces: [{" + device + "}]}}"
+}
+
+var plainNIC = withInterface("interface: eno1, addresses: [10.0.0.NUMBER/24], routes: [{network: 0.0.0.0/0, gateway: 10.0.0.254}]")
+
+// listLacking returns the settings that validation names in its first finding.
+func (g grown) listLacking() string {
+	_, rest, _ := strings.Cut(g.said(inventory.RuleConfigLacks), " have: ")
+	settings, _, _ := strings.Cut(rest, ": give")
+	return settings
+}
+
+func TestASecondNodeGetsWhatOnlySoundsLikeHardware(t *testing.T) {
+	const hardware = "machine: {nodeLabels: {serialNumber: S1}, kubelet: {extraMounts: [{destination: /var/a, type: bind, source: /dev/sdb}]}}"
+	d := madeByOthers{contract: "v1.13", roles: "c", all: []string{parallelPulls, watchdog, hardware}}.derived(t, machineconfig.Given{})
+	g := grow(t, d, "worker")
+	hasOnly(t, string(g.config(t).Data()), []string{"serializeImagePulls: false", "device: /dev/watchdog0"}, []string{"serialNumber", "/dev/sdb"})
+	if got, want := g.listLacking(), "machine.kubelet.extraMounts, machine.nodeLabels.serialNumber"; got != want {
+		t.Errorf("it lacks %q, want %q", got, want)
+	}
+}
+
+func TestAValueThatDiffersOnlyByTheNodesNameIsShared(t *testing.T) {
+	for _, roles := range []string{"cw", "ccc"} {
+		d := madeByOthers{contract: "v1.13", roles: roles, all: []string{taggedLogs, namedSANs}, where: map[string]string{
+			"extraTags": "all/26-inventory.yaml.tmpl", "127.0.0.1": "all/26-inventory.yaml.tmpl",
+		}}.derived(t, machineconfig.Given{})
+		config := grow(t, d, "worker").config(t)
+		hasOnly(t, string(config.Data()), []string{"node: n77\n", "- 127.0.0.1\n", "- n77\n", "- api-n77.example.net\n"}, nil)
+	}
+}
+
+func TestANameThatMayMeanOneMachineIsNoTemplate(t *testing.T) {
+	const sans = "machine: {certSANs: [n1.example.net, n2.example.net]}"
+	for roles, lacks := range map[string]string{"cc": "", "c": "machine.certSANs"} {
+		d, err := machineconfig.Derive(madeByOthers{contract: "v1.13", roles: roles, all: []string{sans}}.running(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		g := grow(t, d, "worker")
+		hasOnly(t, string(g.config(t).Data()), nil, []string{"n77.example.net"})
+		if got := g.listLacking(); got != lacks {
+			t.Errorf("beside %s it lacks %q, want %q", roles, got, lacks)
+		}
+	}
+}
+
+func TestI9ASecretWithTheNodesNameIsNamedOnlyByItsKey(t *testing.T) {
+	const login = "machine: {files: [{path: /var/login, op: create, content: 'password = hunter2-nNUMBER'}]}"
+	d := madeByOthers{contract: "v1.13", roles: "cc", all: []string{login, namedSANs}}.derived(t, machineconfig.Given{})
+	g := grow(t, d, "worker")
+	hasOnly(t, string(g.config(t).Data()), []string{"- n77\n"}, []string{"hunter"})
+	if got := g.listLacking(); got != "machine.files" {
+		t.Errorf("it lacks %q", got)
+	}
+}
+
+func TestValidationNamesTheLinkSettingsThatAreNotShared(t *testing.T) {
+	const address = "name: eno1\naddresses: [{address: 10.0.0.NUMBER/24}]\n"
+	for name, c := range map[string]struct {
+		contract, lacks string
+		all             []string
+	}{
+		"a plain NIC":               {"v1.13", "", []string{plainNIC}},
+		"a plain NIC in v1alpha1":   {"v1.14", "", []string{plainNIC}},
+		"a plain NIC in a document": {"v1.13", "", []string{inKind("LinkConfig", address+"up: true\nroutes: [{gateway: 10.0.0.254}]")}},
+		"an ignored NIC":            {"v1.13", "the link setting ignore", []string{plainNIC, withInterface("interface: eno2, ignore: true")}},
+		"a second NIC with DHCP":    {"v1.13", "DHCP on a link", []string{plainNIC, withInterface("interface: eno2, dhcp: true")}},
+		"a metric":                  {"v1.13", "the link setting routes.metric", []string{strings.Replace(plainNIC, "gateway:", "metric: 100, gateway:", 1)}},
+		"a metric in a document":    {"v1.14", "the link setting routes.metric", []string{inKind("LinkConfig", address+"routes: [{gateway: 10.0.0.254, metric: 100}]")}},
+		"an IPv6 address":           {"v1.13", "additional IPv6 addresses", []string{plainNIC, withInterface("interface: eno1, mtu: 9000, addresses: ['fd00::NUMBER/64']")}},
+		"an IPv6 gateway":           {"v1.14", "additional IPv6 routes", []string{inKind("LinkConfig", address+"routes: [{gateway: 'fe80::1'}]")}},
+		"ring sizes":                {"v1.14", "the link setting rings", []string{plainNIC, inKind("EthernetConfig", "name: eno1\nrings: {rx: 4096}")}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := madeByOthers{contract: c.contract, roles: "cc", all: c.all}.derived(t, machineconfig.Given{})
+			for _, role := range []string{"worker", "controlplane"} {
+				if got := grow(t, d, role).listLacking(); got != c.lacks {
+					t.Errorf("a %s lacks %q, want %q", role, got, c.lacks)
+				}
+			}
+		})
+	}
+}
+
+func TestOnlyAControlPlaneIsToldOfTheSettingsOfControlPlanes(t *testing.T) {
+	d := madeByOthers{contract: "v1.11", roles: "cc", all: []string{
+		ownRack, plainNIC, withInterface("interface: eno1, vip: {ip: 10.0.0.10}"), "cluster: {apiServer: {certSANs: [apiNUMBER.example.net, apiNUMBER]}}",
+	}}.derived(t, machineconfig.Given{})
+	for role, want := range map[string]string{
+		"worker":       "machine.nodeLabels.rack",
+		"controlplane": "a virtual IP, cluster.apiServer.certSANs (more entries), machine.nodeLabels.rack",
+	} {
+		if got := grow(t, d, role).listLacking(); got != want {
+			t.Errorf("a %s lacks %q, want %q", role, got, want)
+		}
+	}
+}
+
+func TestNewNodesDoNotOutvoteTheInstalledOnes(t *testing.T) {
+	for _, roles := range []string{"cc", "cww"} {
+		g := grow(t, madeByOthers{contract: "v1.13", roles: roles, all: []string{ownRack}}.derived(t, machineconfig.Given{}), "worker")
+		for _, number := range []string{"78", "79"} {
+			n := g.nodes[0]
+			n.Name, n.IP = "n"+number, "10.0.0."+number
+			g.nodes = append(g.nodes, n)
+		}
+		if said := g.said(inventory.RuleConfigLacks); strings.Count(said, "have: machine.nodeLabels.rack:") != 3 {
+			t.Errorf("beside %s, validation says %q", roles, said)
+		}
+	}
+}
+
+func TestANewClusterMayDifferByRoleAndByItsInventory(t *testing.T) {
+	for _, contract := range []string{"v1.13", "v1.14"} {
+		g := grow(t, madeByOthers{contract: contract, roles: "ccc"}.derived(t, machineconfig.Given{}), "worker")
+		write(t, filepath.Join(g.source.Inventory, "controlplane", "watchdog.yaml"), watchdog)
+		for i := range g.nodes {
+			n := &g.nodes[i]
+			n.Install, n.NetworkFrom = true, ""
+			if i > 1 {
+				bonded(n)
+				n.Gateway = "10.9.9.9"
+			}
+		}
+		if said := g.said(inventory.RuleConfigLacks); said != "" {
+			t.Errorf("%s: %s", contract, said)
+		}
+	}
+}
+
+func TestEachSettingOfItsSiblingsIsOnANewNodeOrNamed(t *testing.T) {
+	settings := []struct{ patch, value, name string }{
+		{parallelPulls, "serializeImagePulls: false", "machine.kubelet.extraConfig"},
+		{watchdog, "/dev/watchdog0", "WatchdogTimerConfig"},
+		{taggedLogs, "node: n77", "machine.logging.destinations"},
+		{namedSANs, "api-n77.example.net", "machine.certSANs"},
+		{ownRack, "rack: rack-", "machine.nodeLabels.rack"},
+		{"machine: {install: {extraKernelArgs: [isolcpus=NUMBER]}}", "isolcpus=", "machine.install.extraKernelArgs"},
+		{withInterface("interface: eno2, ignore: true"), "ignore: true", "setting ignore"},
+		{withInterface("interface: eno1, mtu: 9000"), "mtu: 9000", "MTU 9000"},
+		{withInterface("interface: eno1, addresses: ['fd00::NUMBER/64']"), "fd00::", "IPv6 addresses"},
+		{withInterface("interface: eno3, addresses: [10.3.0.NUMBER/24]"), "10.3.0.", "IPv4 addresses"},
+		{withInterface("interface: eno1, routes: [{network: 10.8.0.0/16, gateway: 10.0.0.253}]"), "10.8.0.0/16", "IPv4 routes"},
+	}
+	for seed := range uint64(10) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			chosen := rand.New(rand.NewPCG(seed, 0)).Perm(len(settings))[:5]
+			c := madeByOthers{contract: "v1.11", roles: []string{"c", "cc", "cw", "cww"}[seed%4], all: []string{plainNIC}}
+			for _, i := range chosen {
+				c.all = append(c.all, settings[i].patch)
+			}
+			d := c.derived(t, machineconfig.Given{})
+			for _, role := range []string{"worker", "controlplane"} {
+				g := grow(t, d, role)
+				config, lacks := string(g.config(t).Data()), g.listLacking()
+				for i, s := range settings {
+					missing := slices.Contains(chosen, i) && !strings.Contains(config, s.value)
+					if strings.Contains(lacks, s.name) != missing {
+						t.Errorf("a %s is without %q: %t; validation names %q", role, s.value, missing, lacks)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestI9AKeyFromSecretDataIsNotNamed(t *testing.T) {
+	g := grow(t, madeByOthers{contract: "v1.13", roles: "c"}.derived(t, machineconfig.Given{}), "worker")
+	data := filepath.Join(t.TempDir(), "data.yaml")
+	write(t, data, "customer: hunter2\n")
+	write(t, filepath.Join(g.source.Inventory, "controlplane", "labels.yaml.tmpl"), "machine: {nodeLabels: {rack: a, '{{ .data.customer }}': b}}")
+	g.nodes[1].DataFiles = []string{data}
+	if got := g.listLacking(); got != "machine.nodeLabels.rack" {
+		t.Errorf("it lacks %q", got)
+	}
+}
+
+func TestADocumentIsNotMissingBecauseASecretPatchOfOthersHasItsName(t *testing.T) {
+	volume := inKind("UserVolumeConfig", "name: data\nprovisioning: {diskSelector: {match: system_disk}, minSize: 1GiB}")
+	g := grow(t, madeByOthers{contract: "v1.13", roles: "c", all: []string{volume}}.derived(t, machineconfig.Given{}), "worker")
+	secret := filepath.Join(t.TempDir(), "secret.yaml")
+	write(t, secret, "cluster: {inlineManifests: [{name: x, contents: 'data: hunter2'}]}")
+	g.nodes[1].ConfigPatches = append(machineconfig.PatchFolders(), secret)
+	if got := g.listLacking(); got != "" {
+		t.Errorf("it lacks %q", got)
 	}
 }

@@ -23,13 +23,13 @@ func (all *votes) markIdle(elected []vote) {
 
 // withoutOverruled removes the votes for an idle value that could have an effect on a new node, such as the disk beside a
 // diskSelector. It stays with its nodes. One that restates a default, or that a shared value switches off, means the
-// same to every node.
+// same to every node, unless it has the node's name.
 func (d *deriver) withoutOverruled(earlier, elected []vote) ([]vote, error) {
 	if err := d.use(slices.Concat(earlier, elected)); err != nil {
 		return nil, err
 	}
 	return slices.DeleteFunc(elected, func(v vote) bool {
-		return v.idle && (v.namesHardware() || slices.ContainsFunc([]string{"controlplane", "worker"}, func(role string) bool {
+		return v.idle && (v.values.named || v.namesHardware() || slices.ContainsFunc([]string{"controlplane", "worker"}, func(role string) bool {
 			n := d.newNode(role)
 			if !slices.Contains(layersOf(n), v.folder) {
 				return false

@@ -18,6 +18,8 @@ type templater struct {
 	node inventory.Node
 	// shared means that other nodes read the result too.
 	shared bool
+	// named means that the node's name in a setting stands for the name of any node.
+	named  bool
 	uplink uplink
 	// connected are the links that rest on the same NICs as the node's address.
 	connected map[string]bool
@@ -133,6 +135,9 @@ func (t templater) setting(p place, text string) string {
 		if text != "" && text == v.value && within(v.places, p) {
 			return v.instead
 		}
+	}
+	if t.named {
+		return replaceWord(text, n.Name, "{{ .name }}")
 	}
 	if t.shared {
 		return text

@@ -79,16 +79,19 @@ func (all *votes) elects(v vote) bool {
 
 var (
 	// hardwareWords select a disk or a NIC, or are only for machines with a GPU.
-	hardwareWords = regexp.MustCompile(`(?i)serial|wwid|uuid|/dev/|bus_?path|([0-9a-f]{2}:){5}[0-9a-f]{2}|enx[0-9a-f]{12}|nvidia|amdgpu|i915|gpu`)
+	hardwareWords = regexp.MustCompile(`(?i)serial(?-i:[^a-z]|$)|wwid|uuid|/dev/|bus_?path|([0-9a-f]{2}:){5}[0-9a-f]{2}|enx[0-9a-f]{12}|nvidia|amdgpu|i915|gpu`)
 	diskPlaces    = slices.Concat(mainKeys("machine.install.disk", "machine.install.diskSelector", "machine.disks"), wholeKinds(unattendedKind, "RAIDArrayConfig", "LVMVolumeGroupConfig"))
 	modulePlaces  = append(mainKeys("machine.kernel"), wholeKinds("KernelModuleConfig")...)
 	driverPlaces  = slices.Concat(modulePlaces, mainKeys("machine.udev", "machine.sysfs"), wholeKinds("UdevRulesConfig", "SysfsConfig"))
 	diskInVolume  = regexp.MustCompile(`\bdisk\.`)
+	// commonDevices mean the same on every machine. Any other device may be a disk (I14).
+	commonDevices = regexp.MustCompile(`/dev/(watchdog\d*|null|zero|u?random|std(in|out|err)|shm|kmsg)\b`)
 )
 
 func (v vote) namesHardware() bool {
 	e := v.edits[0]
-	return !v.network && (within(diskPlaces, e.place) || diskInVolume.MatchString(v.signature)) || hardwareWords.MatchString(v.signature)
+	text := commonDevices.ReplaceAllString(v.signature, "")
+	return !v.network && (within(diskPlaces, e.place) || diskInVolume.MatchString(text)) || hardwareWords.MatchString(text)
 }
 
 // needsAll is true for what a node must not get from a majority. A deletion of a secret would fail in a clone without the
@@ -101,10 +104,12 @@ func (v vote) needsAll() bool {
 // mayNameMachine is true for what is only shared if a second node has it too. A kernel module may need an extension, and
 // a new node gets the schematic of a node that is alone in its cluster.
 func (v vote) mayNameMachine(alone bool) bool {
+	e, _ := v.values.edit(v.edits[0])
+	named, _ := v.withNameTemplate().values.edit(v.edits[0])
+	text := canonical(e.value)
 	own := func(word string) bool {
 		return word == v.node.IP || word == v.node.Name || strings.HasPrefix(word, v.node.Name+".")
 	}
-	e, _ := v.values.edit(v.edits[0])
 	return v.namesHardware() || within(driverPlaces, e.place) && (!alone || !within(modulePlaces, e.place)) ||
-		slices.ContainsFunc(strings.FieldsFunc(canonical(e.value), endsWord), own)
+		named.signature() != e.signature() || slices.ContainsFunc(strings.FieldsFunc(text, endsWord), own)
 }
