@@ -22,7 +22,7 @@ func configMigrateCommand(a *app) *cobra.Command {
 		Long: `migrate moves the v1alpha1 keys of a cluster's patches into the documents of Talos 1.14,
 and raises its versionContract. Comments, templates and encryption are kept. New patches
 write out what v1alpha1 implied, and switch off the defaults that are new in the contract.
-A section without an equivalent stays in v1alpha1.
+A section that would change stays in v1alpha1, with a note on how to move it.
 
 It shows a diff, and writes only if every node's config is valid and has the same effective
 settings as before. For a patch that it cannot rewrite, such as a command's output, it
@@ -116,6 +116,10 @@ func printMigration(w io.Writer, p *migrate.Plan) {
 	}
 	for _, k := range p.Kept {
 		say(w, "%s stays in v1alpha1: %s.\n", k.Section, k.Reason)
+		if k.Remedy != "" {
+			say(w, "%s\n", lines(strings.TrimSpace(k.Remedy)))
+		}
+		say(w, "\n")
 	}
 	for _, note := range p.Notes {
 		say(w, "%s\n", lines(note))

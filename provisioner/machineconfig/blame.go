@@ -12,6 +12,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -70,7 +71,18 @@ func (o origin) locate(f inventory.Finding) inventory.Finding {
 func (o origin) problem(n inventory.Node, hint, format string, args ...any) error {
 	p := problem(n, o.field, inventory.RuleConfigPatch, hint, format, args...)
 	p.Finding, p.located = o.locate(p.Finding), o.relative != ""
+	p.cause = &patches.SettingError{Kind: o.findKind(), Path: o.path, Err: p.cause}
 	return p
+}
+
+// findKind returns the kind of the document around an origin of which only the line may be known.
+func (o origin) findKind() (kind string) {
+	for e := range entriesOf(o.data) {
+		if e.line <= o.line {
+			kind = e.kind
+		}
+	}
+	return kind
 }
 
 // first returns the first entry of a file that matches.

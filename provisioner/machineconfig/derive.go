@@ -130,7 +130,7 @@ func (s *Secrets) inPlaceOf(derived []byte) ([]byte, error) {
 	return data, nil
 }
 
-var matchedPath = regexp.MustCompile(`^(?:disk\.dev_path == "(/dev/[^"]+)"|"(/dev/disk/[^"]+)" in disk\.symlinks)$`)
+var matchedPath = regexp.MustCompile(`^(?:disk\.dev_path == "(/dev/[^"]+)"|"(/dev/[^"]+)" in disk\.symlinks)$`)
 
 // prepare writes the config as Talos' generator does, and takes the node's own values from it.
 func (r *RunningNode) prepare() error {

@@ -135,3 +135,9 @@ func (c comparison) switchesEncryption(volume string) bool {
 func (t tree) encrypts(volume documentID) bool {
 	return canonical(find(t.root(volume), "encryption")) != ""
 }
+
+func replacesMountedFile(c comparison, d difference) bool {
+	return slices.ContainsFunc(items(c.before.first("machine.files")), func(file *yaml.Node) bool {
+		return scalar(file, "path") == "/etc/"+d.name
+	})
+}

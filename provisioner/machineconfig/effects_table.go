@@ -23,6 +23,11 @@ var machineRules = []rule{
 	{keys: "machine.logging", effect: EffectNow, observer: NotVerified, quick: true, source: "../runtime/v1alpha2/v1alpha2_controller.go"},
 	{keys: "KmsgLogConfig EventSinkConfig", effect: EffectNow, observer: NotVerified, quick: true, source: "runtime/kmsg_log_config.go runtime/events_sink_config.go"},
 	{keys: "OOMConfig WatchdogTimerConfig", effect: EffectNow, observer: NotVerified, source: "runtime/oom.go runtime/watchdog_timer_config.go"},
+	{
+		keys: "EtcFileConfig", when: &condition{"`machine.files` has written the same file", replacesMountedFile},
+		effect: EffectReboot, observer: ObserveBoot, source: "files/etcfile.go " + bootTasks,
+		note: "That file is a mount point until the next boot, so Talos cannot replace it.",
+	},
 	{keys: "EtcFileConfig UdevRulesConfig", effect: EffectNow, observer: NotVerified, source: "files/etc_file_config.go files/udev.go"},
 	{keys: "ExtensionServiceConfig", effect: EffectNow, observer: ObserveServices, source: "runtime/extension_service.go", note: "The service restarts."},
 	{keys: "ContainerConfig", effect: EffectNow, observer: NotVerified, source: "containers/config.go"},
@@ -247,8 +252,8 @@ var kubernetesRules = []rule{
 	{keys: serviceSubnetKey, when: onControlPlane(appended(serviceSubnets)), effect: EffectManifests, observer: ObserveManifests, source: renderedManifests},
 	{
 		keys: "KubeNetworkConfig.nodeCIDRMaskSizeIPv4 KubeNetworkConfig.nodeCIDRMaskSizeIPv6", when: otherValue(nodeMaskSizes),
-		effect: EffectReinstall, observer: ObservePending,
-		source: "k8s/control_plane.go", note: "An existing Node keeps its pod CIDRs.",
+		effect: EffectReinstall, observer: ObserveStaticPods,
+		source: "k8s/control_plane.go", note: "The controller manager restarts. An existing Node keeps its pod CIDRs.",
 	},
 }
 

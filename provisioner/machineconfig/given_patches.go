@@ -19,6 +19,7 @@ type Patch struct {
 
 // Patches returns the patches of a node whose config is generated, in their order.
 func (s Source) Patches(n inventory.Node) (all []Patch, err error) {
+	s.filled = new([]part)
 	defer func() { err = s.withoutSecretData(err) }()
 	data, err := s.readData(n)
 	if s.data = &data; err == nil {

@@ -14,6 +14,10 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"gopkg.in/yaml.v3"
 
+	"github.com/siderolabs/talos/pkg/machinery/cel"
+	"github.com/siderolabs/talos/pkg/machinery/config/container"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
+
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/input/secret"
 	"github.com/talos-provision/provision/internal/util/memo"
@@ -125,7 +129,7 @@ func (c Config) applyPatches(n inventory.Node, patches []patch) (Config, error) 
 	}
 	patched := configpatcher.WithBytes(join(known))
 	for _, p := range patches {
-		if patched, err = p.apply(n, patched); err != nil {
+		if patched, err = p.applyKeepingDisk(n, patched); err != nil {
 			return Config{}, err
 		}
 	}
@@ -137,6 +141,40 @@ func (c Config) applyPatches(n inventory.Node, patches []patch) (Config, error) 
 		data = slices.Concat(bytes.TrimRight(data, "\n"), []byte("\n---\n"), join(foreign))
 	}
 	return Parse(data)
+}
+
+// applyKeepingDisk is apply for a patch that may set other fields of an UnattendedInstallConfig than its disk selector.
+// Talos replaces the selector even with an empty one, and then rejects the config. With machine.install, the disk stays.
+func (p patch) applyKeepingDisk(n inventory.Node, before configpatcher.Input) (configpatcher.Input, error) {
+	if !bytes.Contains(p.data, []byte(unattendedKind)) {
+		return p.apply(n, before)
+	}
+	selector, _ := readDiskSelector(before)
+	after, err := p.apply(n, before)
+	if err != nil {
+		return nil, err
+	}
+	if left, installs := readDiskSelector(after); !installs || !left.IsZero() || selector.IsZero() {
+		return after, nil
+	}
+	if _, deletes := p.first(func(e entry) bool { return e.kind == unattendedKind && e.node.Value == "$patch" }); deletes {
+		return after, nil
+	}
+	document := runtime.NewUnattendedInstallConfigV1Alpha1()
+	document.ProvisioningSpec.DiskSelector.Match = selector
+	restoring, err := container.New(document)
+	if err != nil {
+		return nil, err
+	}
+	return configpatcher.Apply(after, []configpatcher.Patch{configpatcher.NewStrategicMergePatch(restoring)})
+}
+
+func readDiskSelector(in configpatcher.Input) (_ cel.Expression, hasDocument bool) {
+	provider, err := in.Config()
+	if err != nil || provider.UnattendedInstallConfig() == nil {
+		return cel.Expression{}, false
+	}
+	return provider.UnattendedInstallConfig().VolumeSelector(), true
 }
 
 // failedDelete matches the library's error about a key that `$patch: delete` does not find. It has keys only.

@@ -32,7 +32,6 @@ const followsForm = "it follows from the kinds of documents, and from no field: 
 
 // excluded has the accessors that are not compared for their own sake, each with the reason.
 var excluded = map[string]string{
-	"CRICustomizationConfigs.Name":                "it only orders the parts, and their order is compared",
 	"DiscoveryServiceConfigs.Name":                "it only labels the endpoint, and v1alpha1 has none",
 	"Cluster.AdminKubeconfig.CertOrganization":    "it is a constant",
 	"Cluster.AdminKubeconfig.CommonName":          "it is a constant",

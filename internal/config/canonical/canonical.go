@@ -39,6 +39,22 @@ func (f Form) Find(kind, name string) *yaml.Node {
 	return nil
 }
 
+// With returns a copy with another value in a document that the form has. A nil value removes the key, and the mapping
+// around it if that is left empty.
+func (f Form) With(p Place, value *yaml.Node) Form {
+	i := f.index(p.Kind, p.Name)
+	if i < 0 {
+		return f
+	}
+	root := with(f[i].Root, p.Path, value)
+	if top := lookUp(root, p.Path[0]); isMapping(top) && len(top.Content) == 0 {
+		root = without(root, p.Path[0])
+	}
+	changed := slices.Clone(f)
+	changed[i].Root = root
+	return changed
+}
+
 func (f Form) index(kind, name string) int {
 	return slices.IndexFunc(f, func(d Document) bool { return d.Kind == kind && d.Name == name })
 }

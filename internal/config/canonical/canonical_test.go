@@ -61,7 +61,7 @@ func TestBothFormsOfASettingAreEqual(t *testing.T) {
 		{"machine: sysctls: {a.b: '1'}", "SysctlConfig params: {a.b: '1'}", ""},
 		{"machine: kernel: {modules: [{name: a}, {name: b, parameters: [c]}]}", "KernelModuleConfig name: b, parameters: [c] + KernelModuleConfig name: a", ""},
 		{"machine: env: {A: b}, udev: {rules: [c]}", "EnvironmentConfig variables: {A: b} + UdevRulesConfig rules: [c]", ""},
-		{"machine: files: [{path: /etc/cri/conf.d/20-customization.part, op: create, content: a}]", "CRICustomizationConfig name: b, content: a", ""},
+		{"machine: files: [{path: /etc/cri/conf.d/20-customization.part, op: create, content: a}]", "CRICustomizationConfig name: b, content: a", "CRICustomizationConfig.(fragment names)*"},
 		{"machine: registries: {mirrors: {a.b: {endpoints: ['https://c'], overridePath: true}}}", "RegistryMirrorConfig name: a.b, endpoints: [{url: 'https://c', overridePath: true}]", ""},
 		{"machine: systemDiskEncryption: {state: " + key + "}", "VolumeConfig name: STATE, encryption: " + key, ""},
 		{"machine: network: {hostname: a}, features: {stableHostname: true}", "HostnameConfig hostname: a, auto: 'off'", ""},
@@ -126,7 +126,7 @@ func TestWhatASectionImpliesIsASetting(t *testing.T) {
 		{"cluster: proxy: {image: a, extraArgs: {v: '2'}}", "KubeProxyConfig image: a, extraArgs: {v: '2'}", "KubeProxyConfig.(config file)*"},
 		{
 			"cluster: proxy: {image: a, extraArgs: {metrics-bind-address: b}}", "KubeProxyConfig image: a, extraArgs: {metrics-bind-address: b}",
-			"KubeProxyConfig.(config file)* KubeProxyConfig.extraArgs.(ignored).metrics-bind-address KubeProxyConfig.extraArgs.metrics-bind-address",
+			"KubeProxyConfig.(config file)* KubeProxyConfig.config.metricsBindAddress KubeProxyConfig.extraArgs.(ignored).metrics-bind-address",
 		},
 	})
 }

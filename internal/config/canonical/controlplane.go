@@ -19,6 +19,7 @@ const (
 	usesAuthenticationFile = "(authentication config file)"
 	mountsTrustedRoots     = "(CA roots volume)"
 	usesConfigFile         = "(config file)"
+	fragmentNames          = "(fragment names)"
 	// anonymousEverywhere says what follows from other keys, or from their absence.
 	anonymousEverywhere = "(anonymous access to every path)"
 )
@@ -43,6 +44,7 @@ func (b *builder) controlPlane() {
 	if c := b.cfg.K8sControllerManagerConfig(); c.Enabled() {
 		b.staticPod("KubeControllerManagerConfig", "cluster.controllerManager", c, c.ExtraVolumes())
 	}
+	b.nodeMaskSizes()
 	if s := b.cfg.K8sSchedulerConfig(); s.Enabled() {
 		b.staticPod("KubeSchedulerConfig", "cluster.scheduler", s, s.ExtraVolumes())
 		b.add("KubeSchedulerConfig", "", "config", withoutType(s.Config()))
@@ -223,6 +225,9 @@ func (b *builder) proxy() {
 	}
 	b.add("KubeProxyConfig", "", "image", p.Image(), "mode", cmp.Or(p.Mode(), defaultProxyMode(p.Image())), "config", withoutType(p.Config()), "resources", resources(p.Resources()),
 		"extraArgs", merged(arguments(flags), object("(ignored)", arguments(ignored))), usesConfigFile, p.UseConfigFile())
+	for _, flag := range ProxyFlags() {
+		b.foldFlag("KubeProxyConfig", flag)
+	}
 }
 
 var withoutNftables = regexp.MustCompile(`:v1\.(2\d|30)\.`)
@@ -258,7 +263,11 @@ func (b *builder) manifests() {
 	for _, m := range b.cfg.K8sInlineManifestConfigs() {
 		b.add("KubeInlineManifestConfig", m.Name(), "manifest", m.Contents())
 	}
-	b.add("KubeExternalManifestConfig", "", "url", unordered(each(b.cfg.K8sExternalManifestConfigs(), func(m config.K8sExternalManifestConfig) *yaml.Node {
+	// Talos stores both kinds by name, so an inline manifest replaces a download of the same name (k8s/extra_manifest.go).
+	downloads := slices.DeleteFunc(b.cfg.K8sExternalManifestConfigs(), func(m config.K8sExternalManifestConfig) bool {
+		return b.form.index("KubeInlineManifestConfig", m.Name()) >= 0
+	})
+	b.add("KubeExternalManifestConfig", "", "url", unordered(each(downloads, func(m config.K8sExternalManifestConfig) *yaml.Node {
 		return object("url", m.URL(), "headers", m.Headers()) // the legacy form has no names
 	})))
 }

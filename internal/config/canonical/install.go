@@ -55,12 +55,18 @@ func diskSelectorOf(i *v1alpha1.InstallConfig) (selector cel.Expression, err err
 	return selector, err
 }
 
-// DiskAt returns the expression that selects the disk with a path.
+// DiskAt returns the expression that selects the disk with a path. What lies in a directory of /dev, such as
+// /dev/disk/by-id or /dev/md, is a symlink of udev.
 func DiskAt(path string) string {
-	if strings.HasPrefix(path, "/dev/disk/") {
+	if name, inDev := strings.CutPrefix(path, "/dev/"); inDev && strings.Contains(name, "/") {
 		return fmt.Sprintf("%q in disk.symlinks", path)
 	}
 	return fmt.Sprintf("disk.dev_path == %q", path)
+}
+
+// DiskAtEitherPath is DiskAt for a template, which may print a device path for one node and a symlink for the next.
+func DiskAtEitherPath(path string) string {
+	return fmt.Sprintf("disk.dev_path == %q || %[1]q in disk.symlinks", path)
 }
 
 // disks returns the disks that a selector matches.
@@ -77,6 +83,10 @@ const hasTransport = `disk.transport != ""`
 func (hw Hardware) diskMatch(selector cel.Expression) string {
 	if found := hw.disks(selector); len(found) == 1 {
 		return DiskAt(found[0].GetDevPath())
+	}
+	text := strings.Join(strings.Fields(selector.String()), " ")
+	if quoted := strings.Split(text, `"`); len(quoted) > 1 && text == DiskAtEitherPath(quoted[1]) {
+		return DiskAt(quoted[1])
 	}
 	parts := conditions(selector.String(), celenv.DiskLocator())
 	var implied []string

@@ -12,8 +12,7 @@ func (b *builder) kubernetes() {
 		b.add("KubeClusterConfig", "", "clusterName", c.ClusterName(), "endpoint", c.ClusterEndpoint())
 	}
 	if n := b.cfg.K8sNetworkConfig(); n != nil {
-		b.add("KubeNetworkConfig", "", "dnsDomain", n.DNSDomain(), "podSubnets", n.PodCIDRs(), "serviceSubnets", n.ServiceCIDRs(),
-			"nodeCIDRMaskSizeIPv4", n.NodeCIDRMaskSizeIPv4(), "nodeCIDRMaskSizeIPv6", n.NodeCIDRMaskSizeIPv6())
+		b.add("KubeNetworkConfig", "", "dnsDomain", n.DNSDomain(), "podSubnets", n.PodCIDRs(), "serviceSubnets", n.ServiceCIDRs())
 	}
 	if ca := b.cfg.K8sAPIServerCAConfig(); ca != nil {
 		b.add("KubeAPIServerCAConfig", "", "issuingCA", keyPair(ca.IssuingCA(), "cert"), "acceptedCAs", certificates(ca.AcceptedCAs()))

@@ -77,8 +77,8 @@ func lastOfEach[T any](items []T, id func(T) string) []T {
 	return slices.CompactFunc(items, func(a, b T) bool { return id(a) == id(b) })
 }
 
-// fillBondDefaults follows SendBondMaster, and FillDefaults in adapters/network/bond_master_spec.go.
-func fillBondDefaults(d *network.BondConfigV1Alpha1) {
+// clearZeroOptions removes the options that say what their absence says.
+func clearZeroOptions(d *network.BondConfigV1Alpha1) {
 	active := d.BondADLACPActive // only here, Talos tells zero from no value
 	for _, field := range reflect.ValueOf(d).Elem().Fields() {
 		if field.Kind() == reflect.Pointer && !field.IsNil() && field.Elem().IsZero() {
@@ -86,6 +86,11 @@ func fillBondDefaults(d *network.BondConfigV1Alpha1) {
 		}
 	}
 	d.BondADLACPActive, d.BondUseCarrier, d.BondMode = active, nil, new(d.Mode()) // Linux always uses the carrier
+}
+
+// fillBondDefaults follows SendBondMaster, and FillDefaults in adapters/network/bond_master_spec.go.
+func fillBondDefaults(d *network.BondConfigV1Alpha1) {
+	clearZeroOptions(d)
 	for _, count := range []**uint32{&d.BondResendIGMP, &d.BondLPInterval, &d.BondPacketsPerSlave} {
 		*count = cmp.Or(*count, new(uint32(1)))
 	}

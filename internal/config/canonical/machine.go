@@ -90,7 +90,9 @@ func (b *builder) runtime() {
 	if spec := b.cfg.CRIBaseRuntimeSpecConfig(); spec != nil && len(spec.Overrides()) > 0 {
 		b.add("CRIBaseRuntimeSpecConfig", "", "overrides", spec.Overrides())
 	}
-	b.add("CRICustomizationConfig", "", "content", each(b.cfg.CRICustomizationConfigs(), config.CRICustomizationConfig.Content)) // the names only order them
+	// Talos writes the names into cri.toml, and restarts the runtime when that file changes (cri/service.go).
+	fragments := b.cfg.CRICustomizationConfigs()
+	b.add("CRICustomizationConfig", "", "content", each(fragments, config.CRICustomizationConfig.Content), fragmentNames, each(fragments, config.CRICustomizationConfig.Name))
 	if cache := b.cfg.ImageCacheConfig(); cache != nil && cache.LocalEnabled() {
 		b.add("ImageCacheConfig", "", "local", object("enabled", true))
 	}

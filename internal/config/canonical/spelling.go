@@ -31,7 +31,7 @@ const (
 // the rest of a path is appended, unless the setting ends with "!". "*" is the name of a document, and "=" the key itself.
 var legacyKeys = map[string]string{
 	"machine.sysctls": "SysctlConfig.params", "machine.sysfs": "SysfsConfig.params", "machine.kernel": "KernelModuleConfig!",
-	"machine.udev": "UdevRulesConfig", "machine.env": "EnvironmentConfig.variables", "machine.files": "= CRICustomizationConfig",
+	"machine.udev": "UdevRulesConfig", "machine.env": "EnvironmentConfig.variables", "machine.files": "= CRICustomizationConfig EtcFileConfig",
 	"machine.baseRuntimeSpecOverrides": "CRIBaseRuntimeSpecConfig.overrides", "machine.features.imageCache": "ImageCacheConfig!",
 	"machine.systemDiskEncryption.state":     "VolumeConfig[STATE].encryption",
 	"machine.systemDiskEncryption.ephemeral": "VolumeConfig[EPHEMERAL].encryption",
@@ -75,6 +75,9 @@ var legacyKeys = map[string]string{
 	"cluster.controlPlane.localAPIServerPort": "KubeAPIServerConfig.apiPort", "cluster.apiServer.admissionControl": "KubeAdmissionControlConfig",
 	"cluster.apiServer.auditPolicy": "KubeAuditPolicyConfig.configuration", "cluster.apiServer.authorizationConfig": "KubeAuthorizerConfig",
 	"cluster.controllerManager": "KubeControllerManagerConfig", "cluster.controllerManager.extraVolumes": "=",
+	"cluster.controllerManager.extraArgs.node-cidr-mask-size-ipv4": "KubeNetworkConfig.nodeCIDRMaskSizeIPv4 KubeControllerManagerConfig.extraArgs.node-cidr-mask-size-ipv4",
+	"cluster.controllerManager.extraArgs.node-cidr-mask-size-ipv6": "KubeNetworkConfig.nodeCIDRMaskSizeIPv6 KubeControllerManagerConfig.extraArgs.node-cidr-mask-size-ipv6",
+
 	"cluster.scheduler": "KubeSchedulerConfig", "cluster.scheduler.extraVolumes": "=",
 	"machine.controlPlane.controllerManager": "KubeControllerManagerConfig.enabled!", "machine.controlPlane.scheduler": "KubeSchedulerConfig.enabled!",
 

@@ -70,7 +70,7 @@ func nodeConflicts() []Conflict {
 		{Key: "machine.kubelet.nodeIP", Kind: "KubeNodeConfig", Moves: move("", as, "nodeIP")},
 		{Key: "machine.kubelet.registerWithFQDN", Kind: "KubeNodeConfig", Moves: move("", as, "registerWithFQDN")},
 		{Key: "machine.kubelet.skipNodeRegistration", Kind: "KubeNodeConfig", Moves: move("", as, "skipNodeRegistration")},
-		{Key: "machine.features.kubePrism", Kind: "KubePrismConfig", Moves: all(switched, same("port"))},
+		{Key: "machine.features.kubePrism", Kind: "KubePrismConfig", Moves: all(switched, move("port", defaulted(), "port"))},
 		{Key: "machine.features.kubernetesTalosAPIAccess", Kind: "KubeTalosAPIAccessConfig", ControlPlane: true, Moves: all(switched, same("allowedRoles", "allowedKubernetesNamespaces"))},
 		{Key: "machine.features.hostDNS", Kind: "ResolverConfig", Moves: move("", as, "hostDNS")},
 		{Key: "machine.features.imageCache", Kind: "ImageCacheConfig", Moves: move("localEnabled", as, "local", "enabled")},
@@ -105,7 +105,8 @@ func clusterConflicts() []Conflict {
 	pod := same("image", "extraArgs", "env", "resources")
 	enabled := move("disabled", negated(), "enabled")
 	return []Conflict{
-		{Key: "cluster.network", Kind: "KubeNetworkConfig", Moves: same("dnsDomain", "podSubnets", "serviceSubnets")},
+		{Key: "cluster.network", Kind: "KubeNetworkConfig", Moves: all(
+			move("dnsDomain", defaulted(), "dnsDomain"), move("podSubnets", defaulted(), "podSubnets"), move("serviceSubnets", defaulted(), "serviceSubnets"))},
 		{
 			Key: "cluster.network", Kind: "KubeFlannelCNIConfig", Note: "instead of cni.urls, add a KubeExternalManifestConfig or a bootstrap step",
 			Moves: all(move("cni.name", literal("none", deletion), directive), move("cni.name", literal("custom", deletion), directive), move("cni.name", literal("flannel", ""))),
@@ -120,7 +121,7 @@ func clusterConflicts() []Conflict {
 		},
 		{Key: "cluster.apiServer", Kind: "KubeAuthorizerConfig", ControlPlane: true, Moves: move("authorizationConfig", each())},
 		{Key: "cluster.apiServer.admissionControl", Kind: "KubeAdmissionControlConfig", Name: "PodSecurity", ControlPlane: true, Moves: move("", each())},
-		{Key: "cluster.apiServer.auditPolicy", Kind: "KubeAuditPolicyConfig", ControlPlane: true, Moves: move("", as, "configuration")},
+		{Key: "cluster.apiServer.auditPolicy", Kind: "KubeAuditPolicyConfig", ControlPlane: true, Moves: move("", defaulted(), "configuration")},
 		{Key: "cluster.controlPlane.localAPIServerPort", Kind: "KubeAPIServerConfig", ControlPlane: true, Moves: move("", as, "apiPort")},
 		{Key: "cluster.controllerManager", Kind: "KubeControllerManagerConfig", ControlPlane: true, Moves: pod, Note: noVolumes},
 		{Key: "machine.controlPlane.controllerManager", Kind: "KubeControllerManagerConfig", ControlPlane: true, Moves: enabled},
@@ -128,13 +129,13 @@ func clusterConflicts() []Conflict {
 		{Key: "machine.controlPlane.scheduler", Kind: "KubeSchedulerConfig", ControlPlane: true, Moves: enabled},
 		{Key: "cluster.clusterName", Kind: "KubeClusterConfig", Moves: move("", as, "clusterName")},
 		{Key: "cluster.controlPlane.endpoint", Kind: "KubeClusterConfig", Moves: move("", as, "endpoint")},
-		{Key: "cluster.id", Kind: "DiscoveryIdentityConfig", Note: fromBundle},
-		{Key: "cluster.secret", Kind: "DiscoveryIdentityConfig", Note: fromBundle},
-		{Key: "cluster.ca", Kind: "KubeAPIServerCAConfig", Note: fromBundle},
-		{Key: "cluster.aggregatorCA", Kind: "KubeAggregatorCAConfig", ControlPlane: true, Note: fromBundle},
-		{Key: "cluster.serviceAccount", Kind: "KubeServiceAccountConfig", ControlPlane: true, Note: fromBundle},
-		{Key: "cluster.secretboxEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Note: fromBundle},
-		{Key: "cluster.aescbcEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Note: olderKey},
+		{Key: "cluster.id", Kind: "DiscoveryIdentityConfig", Proven: move("", as), Note: fromBundle},
+		{Key: "cluster.secret", Kind: "DiscoveryIdentityConfig", Proven: move("", as), Note: fromBundle},
+		{Key: "cluster.ca", Kind: "KubeAPIServerCAConfig", Proven: move("", as), Note: fromBundle},
+		{Key: "cluster.aggregatorCA", Kind: "KubeAggregatorCAConfig", ControlPlane: true, Proven: move("", as), Note: fromBundle},
+		{Key: "cluster.serviceAccount", Kind: "KubeServiceAccountConfig", ControlPlane: true, Proven: move("", as), Note: fromBundle},
+		{Key: "cluster.secretboxEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Proven: move("", as), Note: fromBundle},
+		{Key: "cluster.aescbcEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Proven: move("", as), Note: olderKey},
 	}
 }
 

@@ -19,9 +19,9 @@ type Conversion struct {
 
 	// The rest is for a Migration. rewrite is forth for the text of a patch, and reports whether it was possible.
 	rewrite func(*mover, trail) bool
-	with    [2]string               // a key and a value that the document needs beside it
-	fields  []Move                  // of an item that is a document; nil means that all keep their names
-	name    func(*yaml.Node) string // of that document, if no field has it
+	with    [2]string                   // a key and a value that the document needs beside it
+	fields  []Move                      // of an item that is a document; nil means that all keep their names
+	name    func(*mover, *entry) string // of that document, if no field has it
 }
 
 func literal(before, after string) Conversion { return Conversion{Old: before, New: after} }
@@ -29,6 +29,9 @@ func literal(before, after string) Conversion { return Conversion{Old: before, N
 func each(fields ...Move) Conversion {
 	return Conversion{How: "a document for each item", each: true, fields: fields}
 }
+
+// defaulted is for a key whose absence means the generated value. Its document needs a value, so a deletion is dropped.
+func defaulted() Conversion { return Conversion{rewrite: func(*mover, trail) bool { return true }} }
 
 func negated() Conversion {
 	negate := func(value *yaml.Node) *yaml.Node {

@@ -1,21 +1,12 @@
 package patches
 
 import (
-	"cmp"
 	"encoding/base64"
 	"fmt"
-	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
-	"github.com/siderolabs/talos/pkg/machinery/constants"
-	"gopkg.in/yaml.v3"
-
-	"github.com/talos-provision/provision/internal/config/canonical"
 )
 
 // Table returns every key of the v1alpha1 document that has a document.
@@ -23,12 +14,17 @@ func Table() []Conflict { return slices.Clone(table()) }
 
 var table = sync.OnceValue(func() []Conflict { return slices.Concat(Conflicts(), Deprecations()) })
 
+// Files is the only key of which some items may move while others stay.
+const Files = "machine.files"
+
 // Deprecations returns the keys that Talos still accepts beside their documents.
 func Deprecations() []Conflict {
 	var as Conversion
 	decoded := Conversion{How: "decoded", rewrite: decodeBase64}
-	pods, manifests := each(move("", Conversion{rewrite: nestItem}, "pod")...), each(move("", as, "url")...)
-	pods.name, manifests.name = podName, manifestName
+	pods := each(move("", Conversion{rewrite: nestItem}, "pod")...)
+	pods.name = podName
+	etc := each(all(move("permissions", as, "mode"), move("content", as, "contents"), move("path", as), move("op", as))...)
+	etc.name = etcFileName
 	cri := each(all(same("content"), move("path", as), move("op", as), move("permissions", as))...)
 	cri.name = customizationName
 	auth := make([]Move, 0, 4)
@@ -41,7 +37,8 @@ func Deprecations() []Conflict {
 		{Key: "machine.env", Kind: "EnvironmentConfig", Moves: move("", as, "variables")},
 		{Key: "machine.udev", Kind: "UdevRulesConfig", Moves: same("rules")},
 		{Key: "machine.kernel.modules", Kind: "KernelModuleConfig", Moves: move("", each())},
-		{Key: "machine.files", Kind: "CRICustomizationConfig", Moves: move("", cri), Note: "only the customization of containerd moves"},
+		{Key: Files, Kind: "CRICustomizationConfig", Moves: move("", cri), Note: "for the customization of containerd"},
+		{Key: Files, Kind: "EtcFileConfig", Moves: move("", etc), Note: "for an overwritten file in /etc that Talos does not manage; other files stay"},
 		{Key: "machine.pods", Kind: "KubeStaticPodConfig", Moves: move("", pods)},
 		{Key: "machine.network.extraHostEntries", Kind: "StaticHostConfig", Moves: move("", each(all(move("ip", as, "name"), move("aliases", as, "hostnames"))...))},
 		{Key: "machine.registries.mirrors", Kind: "RegistryMirrorConfig", Moves: move("", each(all(
@@ -51,57 +48,13 @@ func Deprecations() []Conflict {
 			move("tls.insecureSkipVerify", as, "insecureSkipVerify"), move("tls.ca", decoded, "ca"),
 			move("tls.clientIdentity.crt", decoded, "clientIdentity", "cert"), move("tls.clientIdentity.key", decoded, "clientIdentity", "key"))...))},
 		{Key: "cluster.inlineManifests", Kind: "KubeInlineManifestConfig", Moves: move("", each(all(same("name"), move("contents", as, "manifest"))...))},
-		{Key: "cluster.extraManifests", Kind: "KubeExternalManifestConfig", Moves: move("", manifests)},
+		{Key: "cluster.extraManifests", Kind: "KubeExternalManifestConfig", Moves: move("", downloads())},
 		{Key: "cluster.extraManifestHeaders", Kind: "KubeExternalManifestConfig", Note: "add them to each document as headers"},
 	}
 }
 
 func staticHostname() Conversion {
 	return Conversion{with: [2]string{"auto", `"off"`}, rewrite: func(*mover, trail) bool { return true }}
-}
-
-func installMoves() []Move {
-	var as Conversion
-	match := []string{"provisioning", "diskSelector", "match"}
-	return all(move("image", as, "installer", "image"), move("disk", Conversion{rewrite: matchDisk}, match...),
-		move("diskSelector", Conversion{rewrite: matchSelector}, match...), move("wipe", as, "provisioning", "wipe"), move("grubUseUKICmdline", literal("true", "")))
-}
-
-func quoted(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
-
-func matchDisk(v *mover, t trail) bool {
-	value, _ := t.last().value()
-	if value == "" || slices.ContainsFunc(v.find(t[len(t)-2], "diskSelector"), func(s trail) bool { return !v.isDeletion(s.last()) }) {
-		drop(t.last()) // the selector has priority
-		return false
-	}
-	t.last().setValue(quoted(canonical.DiskAt(unquoted(value))))
-	return true
-}
-
-// matchSelector writes the expression into which Talos turns a selector.
-func matchSelector(_ *mover, t trail) bool {
-	selector := t.last().parse()
-	if selector == nil {
-		return false
-	}
-	root := mapping()
-	put(root, []string{"machine", "install", "diskSelector"}, clone(selector))
-	config, err := configloader.NewFromBytes([]byte(encode(root)))
-	if err != nil {
-		return false
-	}
-	match, err := config.Machine().Install().DiskMatchExpression()
-	if err != nil || match == nil {
-		return false
-	}
-	for _, l := range t.last().body {
-		if _, comment := (&entry{rest: l.text}).value(); comment != "" {
-			t.last().above = append(t.last().above, line{text: strings.Repeat(" ", t.last().indent) + strings.TrimSpace(comment)})
-		}
-	}
-	t.last().setValue(quoted(match.String()))
-	return true
 }
 
 func negateText(v *mover, t trail) bool {
@@ -156,31 +109,4 @@ func decodeBase64(v *mover, t trail) bool {
 	}
 	e.body = linesOf(string(text), e.indent+indentStep, e.scope)
 	return true
-}
-
-// customizationName returns "" for any file but the one that Talos reads as a CRICustomizationConfig.
-func customizationName(file *yaml.Node) string {
-	if textAt(file, "path") != path.Join("/etc", constants.CRICustomizationConfigPart) {
-		return ""
-	}
-	return "custom" // Talos reserves "customization"
-}
-
-// podName returns the name that Talos gives a pod of machine.pods.
-func podName(pod *yaml.Node) string {
-	metadata := lookUp(pod, "metadata")
-	return cmp.Or(textAt(metadata, "namespace"), "default") + "-" + cmp.Or(textAt(metadata, "name"), "default")
-}
-
-var notInName = regexp.MustCompile(`[^a-z0-9]+`)
-
-// manifestName names a manifest after the end of its URL. The query may be a secret.
-func manifestName(url *yaml.Node) string {
-	address, _, _ := strings.Cut(placeholder.ReplaceAllString(url.Value, ""), "?")
-	_, address, _ = strings.Cut(address, "://")
-	segments := strings.Split(strings.TrimSuffix(address, path.Ext(address)), "/")
-	if len(segments) > 4 { // as in github.com/OWNER/REPOSITORY/…, without the version
-		segments = []string{"", segments[1], segments[2], segments[len(segments)-1]}
-	}
-	return strings.Trim(notInName.ReplaceAllString(strings.ToLower(strings.Join(segments[1:], "-")), "-"), "-")
 }

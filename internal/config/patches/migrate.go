@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"gopkg.in/yaml.v3"
 )
 
 // Migration moves the v1alpha1 keys of a patch into their documents. It keeps comments, the actions of a template, and
@@ -18,12 +20,29 @@ type Migration struct {
 	Split bool
 	// Keep has the kinds whose keys stay.
 	Keep []string
+
+	// The other fields say what only the whole configs show.
+
+	// Obsolete has the keys that are dropped instead of moved, and the kinds whose deletion is dropped.
+	Obsolete []string
+	// WipesDisk means that a node has machine.install.wipe: true.
+	WipesDisk bool
+	// DiskSelector is what several patches make of machine.install.diskSelector. Their expressions would not be merged.
+	DiskSelector *yaml.Node
+	// GainsAutoHostname means that the generated config had no HostnameConfig, and now has one with auto.
+	GainsAutoHostname bool
+	// OwnEndpoint means that the cluster's endpoint is not the generated one.
+	OwnEndpoint bool
+	// Manifests has the source of each manifest of the cluster by its name. Apply adds those that it names. It may be nil.
+	Manifests map[string]string
 }
 
 // Migrated is the result of a Migration.
 type Migrated struct {
 	// Text is the patch. ControlPlane has the documents that Split has separated.
 	Text, ControlPlane string
+	// Empty means that Text has nothing but comments and actions without an effect.
+	Empty bool
 	// Kinds are those whose keys have moved.
 	Kinds []string
 	// Stuck has a key without an equivalent for each kind that has one. The texts are only usable without any.
@@ -40,9 +59,10 @@ var separatorLine = regexp.MustCompile(`^---(\s|$)`)
 // mover has the state of one Migration.
 type mover struct {
 	actions
-	rows   []Conflict
-	result Migrated
-	drafts []*draft
+	options Migration
+	rows    []Conflict
+	result  Migrated
+	drafts  []*draft
 	// current are the drafts of the document that is read, by kind and name.
 	current map[string]*draft
 }
@@ -53,7 +73,10 @@ func (m Migration) Apply(text string) (Migrated, error) {
 	if err != nil {
 		return Migrated{}, err
 	}
-	v := mover{actions: a, result: Migrated{Text: text, Stuck: map[string]string{}}}
+	if m.Manifests == nil {
+		m.Manifests = map[string]string{}
+	}
+	v := mover{actions: a, options: m, result: Migrated{Text: text, Stuck: map[string]string{}}}
 	v.rows = slices.DeleteFunc(Table(), func(c Conflict) bool { return slices.Contains(m.Keep, c.Kind) })
 	var rest []line
 	heading := max(0, slices.IndexFunc(lines, func(l line) bool { return !l.isTrivia() && l.text != separator || l.statement || len(l.scope) > 0 }))
@@ -78,7 +101,7 @@ func (m Migration) Apply(text string) (Migrated, error) {
 
 // keepHeading puts the comment with which a file began above what is left of the file.
 func (m *Migrated) keepHeading(comment string) {
-	if strings.TrimSpace(m.Text) == "" && m.ControlPlane != "" {
+	if m.Empty && m.ControlPlane != "" {
 		m.ControlPlane = comment + m.ControlPlane
 	} else {
 		m.Text = comment + m.Text
@@ -96,8 +119,13 @@ func (v *mover) write(rest []line, split bool) {
 		}
 		return rightTrim.ReplaceAllString(v.actions.write(before, false), " }}$1") + v.actions.write(documents, true)
 	}
-	if v.result.Text = join(rest, documents[false]); len(documents[true]) > 0 {
-		v.result.ControlPlane = join(slices.DeleteFunc(slices.Clone(rest), func(l line) bool { return !l.statement }), documents[true])
+	v.result.Empty = len(documents[false]) == 0 && !slices.ContainsFunc(rest, func(l line) bool {
+		return !l.isTrivia() && l.text != separator || v.keyword(l.text) == "fail"
+	})
+	v.result.Text = join(rest, documents[false])
+	if len(documents[true]) > 0 {
+		repeated := slices.DeleteFunc(slices.Clone(rest), func(l line) bool { return !l.statement && !v.result.Empty })
+		v.result.ControlPlane = join(repeated, documents[true])
 	}
 }
 
@@ -114,18 +142,17 @@ func (v *mover) document(lines []line) ([]line, error) {
 	switch keys := v.open(root); {
 	case slices.ContainsFunc(keys, (*entry).isItem):
 		return nil, ErrJSONPatch
+	case v.isDeletion(root) && slices.Contains(v.options.Obsolete, v.textBelow(root, "kind")):
+		v.noteMoved(v.textBelow(root, "kind"))
+		return slices.DeleteFunc(slices.Clone(lines), func(l line) bool { return !l.statement }), nil
 	case len(v.find(root, "kind")) > 0:
+		if v.options.GainsAutoHostname && v.disableAutoHostname(root) {
+			return slices.Concat(start, root.lines(root.indent)), nil
+		}
 		return lines, nil
 	}
-	first, changed := len(v.drafts), false
-	v.current = map[string]*draft{}
-	for _, c := range v.rows {
-		if v.section(root, c) {
-			if changed = true; !slices.Contains(v.result.Kinds, c.Kind) {
-				v.result.Kinds = append(v.result.Kinds, c.Kind)
-			}
-		}
-	}
+	first := len(v.drafts)
+	changed := v.moveKeys(root)
 	if v.sweep(root, nil) || changed {
 		slices.SortStableFunc(v.drafts[first:], func(a, b *draft) int { return cmp.Compare(a.position, b.position) })
 		if lines = root.lines(root.indent); slices.ContainsFunc(lines, func(l line) bool { return !l.isTrivia() }) {
@@ -133,6 +160,30 @@ func (v *mover) document(lines []line) ([]line, error) {
 		}
 	}
 	return lines, nil
+}
+
+// moveKeys makes all moves in a v1alpha1 document, and reports whether there was one.
+func (v *mover) moveKeys(root *entry) bool {
+	v.current = map[string]*draft{}
+	if v.options.OwnEndpoint {
+		v.copyEndpointToIssuer(root)
+	}
+	changed := v.extract(root)
+	for _, c := range v.rows {
+		changed = v.section(root, c) || changed
+	}
+	for _, d := range v.current {
+		if !v.options.WipesDisk {
+			d.disableWipe()
+		}
+	}
+	return changed
+}
+
+func (v *mover) noteMoved(kind string) {
+	if !slices.Contains(v.result.Kinds, kind) {
+		v.result.Kinds = append(v.result.Kinds, kind)
+	}
 }
 
 // trail is an entry with those around it, from the root.
@@ -174,6 +225,9 @@ func (v *mover) section(root *entry, c Conflict) (changed bool) {
 			changed = v.move(t, m, func() *draft { return v.draftOf(c, t) }) || changed
 		}
 	}
+	if changed {
+		v.noteMoved(c.Kind)
+	}
 	return changed
 }
 
@@ -206,6 +260,8 @@ func (v *mover) move(t trail, m Move, into func() *draft) bool {
 	case (m.Old != "" || m.rewrite != nil) && v.isDeletion(e), len(m.To) == 0 && m.Old == "":
 		drop(e)
 		return true
+	case len(e.children) > 0 && len(v.open(e)) == 0: // all its keys have gone elsewhere
+		return false
 	case m.Old != "":
 		return v.moveLiteral(t, m, into)
 	case m.rewrite != nil && !m.rewrite(v, t):
@@ -267,6 +323,9 @@ func (v *mover) moveEach(list trail, c Conflict, m Move) (changed bool) {
 		}
 		t := append(slices.Clone(list), element)
 		name, named := v.nameOf(element, m)
+		if !named {
+			continue
+		}
 		var d *draft
 		into := func() *draft {
 			if d == nil {
@@ -277,7 +336,7 @@ func (v *mover) moveEach(list trail, c Conflict, m Move) (changed bool) {
 		}
 		for _, f := range v.fieldsOf(element, m) {
 			for _, below := range v.find(element, strings.FieldsFunc(f.From, func(r rune) bool { return r == '.' })...) {
-				changed = named && v.move(slices.Concat(list, below), f, into) || changed
+				changed = v.move(slices.Concat(list, below), f, into) || changed
 			}
 		}
 	}
@@ -292,11 +351,7 @@ func (v *mover) nameOf(element *entry, m Move) (_ *entry, ok bool) {
 	case m.name == nil:
 		return nil, true
 	}
-	item := element.parse()
-	if item == nil {
-		return nil, false
-	}
-	name := m.name(item)
+	name := m.name(v, element)
 	return newEntry("name", name, element.scope), name != ""
 }
 

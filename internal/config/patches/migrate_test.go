@@ -167,14 +167,14 @@ func TestEveryMoveLeadsToASettingThatItsKeyDecides(t *testing.T) {
 	}
 }
 
-func TestOfAllFilesOnlyTheCustomizationOfContainerdMoves(t *testing.T) {
+func TestAFileWithoutADocumentStaysWhileOthersMove(t *testing.T) {
 	t.Parallel()
 	const files = "machine:\n  files:\n    - op: create\n      path: /etc/cri/conf.d/20-customization.part\n      content: |\n        [a]\n"
 	got, err := patches.Migration{}.Apply(files)
 	if want := "apiVersion: v1alpha1\nkind: CRICustomizationConfig\nname: custom\ncontent: |\n  [a]\n"; err != nil || got.Text != want || len(got.Stuck) > 0 {
 		t.Errorf("%v, %v:\n%s", err, got.Stuck, got.Text)
 	}
-	if got, _ = (patches.Migration{}).Apply(files + "    - {op: create, path: /var/a, content: b}\n"); got.Stuck["CRICustomizationConfig"] == "" {
+	if got, _ = (patches.Migration{}).Apply(files + "    - {op: create, path: /var/a, content: b}\n"); len(got.Stuck) > 0 || !strings.HasPrefix(got.Text, "machine:\n  files:\n    - {op: create, path: /var/a, content: b}\n---\n") {
 		t.Errorf("another file is lost:\n%s", got.Text)
 	}
 }

@@ -2,7 +2,9 @@ package patches
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/config/legacy"
 )
 
@@ -19,3 +21,28 @@ func SectionOf(kind string) (name string, listed bool) {
 	}
 	return "", false
 }
+
+// SectionAt returns the section of a setting in either form, or "" if it has none.
+func SectionAt(kind string, path []string) (name string) {
+	switch key := strings.Join(path, "."); {
+	case canonical.SameSection(kind, "LinkConfig"), kind == canonical.Legacy && Conflict{Key: legacy.Interfaces}.Covers(key):
+		return legacy.Interfaces
+	case kind == canonical.Legacy:
+		if rows := findOwners(table(), path); len(rows) > 0 {
+			kind = rows[0].Kind
+		}
+	}
+	name, _ = SectionOf(kind)
+	return name
+}
+
+// SettingError is an error of a patch, with the setting that it is about. Kind and Path are empty if they are not known.
+type SettingError struct {
+	Kind string
+	Path []string
+	Err  error
+}
+
+func (e *SettingError) Error() string { return e.Err.Error() }
+
+func (e *SettingError) Unwrap() error { return e.Err }

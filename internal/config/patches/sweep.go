@@ -9,7 +9,10 @@ import (
 // sweep removes the entries that the moves have emptied, and notes the keys that are left in a section. It reports
 // whether it has removed one.
 func (v *mover) sweep(e *entry, path []string) (changed bool) {
-	owners := v.owners(path)
+	owners := findOwners(v.rows, path)
+	if e.isItem() && !e.opened && slices.ContainsFunc(owners, func(c Conflict) bool { return c.Key == Files }) {
+		return false // files do not depend on each other, so this one stays alone
+	}
 	if len(owners) > 0 {
 		v.open(e)
 	}
@@ -28,14 +31,18 @@ func (v *mover) sweep(e *entry, path []string) (changed bool) {
 		e.dissolve()
 		changed = true
 	case !e.opened:
-		for _, c := range owners {
-			v.result.Stuck[c.Kind] = cmp.Or(v.result.Stuck[c.Kind], c.Key+firstBelow(path, c))
-		}
+		v.noteStuck(owners, path)
 	}
 	if changed && len(v.result.Kinds) == 0 && len(owners) > 0 {
 		v.result.Kinds = append(v.result.Kinds, owners[0].Kind)
 	}
 	return changed
+}
+
+func (v *mover) noteStuck(owners []Conflict, path []string) {
+	for _, c := range owners {
+		v.result.Stuck[c.Kind] = cmp.Or(v.result.Stuck[c.Kind], c.Key+firstBelow(path, c))
+	}
 }
 
 // firstBelow returns the key below a section that a path has, unless the operator has chosen it and it may be secret.
@@ -46,9 +53,9 @@ func firstBelow(path []string, c Conflict) string {
 	return ""
 }
 
-// owners returns the innermost rows whose keys cover a path.
-func (v *mover) owners(path []string) (rows []Conflict) {
-	for _, c := range v.rows {
+// findOwners returns the innermost rows whose keys cover a path.
+func findOwners(all []Conflict, path []string) (rows []Conflict) {
+	for _, c := range all {
 		switch {
 		case !c.Covers(strings.Join(path, ".")):
 		case len(rows) == 0 || len(c.Key) > len(rows[0].Key):

@@ -1,9 +1,18 @@
 package migrate_test
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
+	"cmp"
+	"math/rand/v2"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/talos-provision/provision/internal/config/legacy"
+	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -23,25 +32,119 @@ func TestTheTemplatesOfAnAdoptedClusterAreMigrated(t *testing.T) {
 			}
 			theirs := newSite(t, c.contract, tree)
 			theirs.write(files{"c/all/theirs.yaml.tmpl": c.patch})
-			running := make([]machineconfig.RunningNode, 0, 3)
-			for _, n := range theirs.nodes() {
-				config, _, err := machineconfig.Source{Inventory: theirs.path("nodes")}.Read(n)
-				running = append(running, machineconfig.RunningNode{Node: n, Config: must(config, err)})
+			theirs.adopt(theirs.configs()).migrate()
+		})
+	}
+}
+
+// adopt returns the repository that `cluster adopt` writes if the nodes of a site run some configs.
+func (s site) adopt(configs map[string][]byte) site {
+	s.t.Helper()
+	running := make([]machineconfig.RunningNode, 0, len(configs))
+	for _, n := range s.nodes() {
+		running = append(running, machineconfig.RunningNode{Node: n, Config: must(machineconfig.Parse(configs[n.ID()]))})
+	}
+	d, err := machineconfig.Derive(running)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	tree := s.files()
+	maps.DeleteFunc(tree, func(name, _ string) bool { return !strings.HasPrefix(name, "nodes/k8s/") })
+	tree["secrets.yaml"] = string(d.Files[0].Data)
+	for _, f := range d.Files[1:] {
+		tree["c/"+f.Path] = string(f.Data)
+		if strings.Contains(f.Path, "-secrets") {
+			tree["c/.gitignore"] += "/" + f.Path + "\n"
+		}
+	}
+	for _, r := range d.Nodes {
+		file := "nodes/" + r.Node.File
+		if label := r.Node.Labels[machineconfig.AutoHostnameLabel]; label != "" {
+			tree[file] = strings.Replace(tree[file], "}", ", "+machineconfig.AutoHostnameLabel+": "+label+"}", 1)
+		}
+		tree[file] += "networkFrom: patches\nclusterEndpoint: " + r.Node.ClusterEndpoint + "\ninstallDisk: " + cmp.Or(r.Node.InstallDisk, "null") + "\n"
+	}
+	return newSite(s.t, d.Nodes[0].Node.VersionContract, tree)
+}
+
+// generatedOnly are the keys that `talosctl gen config` writes, and that people leave out.
+var generatedOnly = []string{
+	"machine.install.wipe", "machine.install.grubUseUKICmdline", "machine.kubelet.defaultRuntimeSeccompProfileEnabled",
+	"machine.kubelet.disableManifestsDirectory", "machine.features.kubePrism", "machine.features.hostDNS", "machine.features.stableHostname",
+	"machine.features.diskQuotaSupport", "machine.nodeLabels", "cluster.network.dnsDomain", "cluster.network.podSubnets",
+	"cluster.apiServer.auditPolicy", "cluster.apiServer.admissionControl", "cluster.apiServer.certSANs", "cluster.discovery.registries", "auto",
+}
+
+// asHandwritten returns configs without some of the generatedOnly keys.
+func asHandwritten(configs map[string][]byte, random *rand.Rand) map[string][]byte {
+	return withoutKeys(configs, slices.DeleteFunc(slices.Clone(generatedOnly), func(string) bool { return random.IntN(2) == 0 })...)
+}
+
+func withoutKeys(configs map[string][]byte, keys ...string) map[string][]byte {
+	edited := map[string][]byte{}
+	for id, config := range configs {
+		for d := range input.Documents(config) {
+			for _, key := range keys {
+				removeKey(d.Root, strings.Split(key, "."))
 			}
-			d := must(machineconfig.Derive(running))
-			for _, f := range d.Files[1:] {
-				tree["c/"+f.Path] = string(f.Data)
+			edited[id] = slices.Concat(edited[id], []byte("---\n"), must(yaml.Marshal(d.Root)))
+		}
+	}
+	return edited
+}
+
+func removeKey(node *yaml.Node, path []string) {
+	for i := 0; i+1 < len(node.Content); i += 2 {
+		switch {
+		case node.Content[i].Value != path[0]:
+		case len(path) == 1:
+			node.Content = slices.Delete(node.Content, i, i+2)
+		default:
+			removeKey(node.Content[i+1], path[1:])
+		}
+	}
+}
+
+// asTopfTree returns patches with the directories, file names and template values of topf.
+func asTopfTree(ours files) files {
+	paths := strings.NewReplacer("/controlplane/", "/control-plane/00-", "/all/", "/all/00-", ".tmpl", ".tpl")
+	values := strings.NewReplacer("{{ .name", "{{ .Node.Host", "eq .name", "eq .Node.Host", " .data.", " .Data.")
+	theirs := files{
+		"c/all/00-install.yaml.tpl": "machine:\n  install:\n    image: registry.example/installer:{{ .TalosVersion }}\n",
+		"c/all/01-host.yaml.tpl":    "machine:\n  nodeAnnotations:\n    host: {{ .Node.Host | quote }}\n{{- if eq .Node.Role \"control-plane\" }}\ncluster:\n  apiServer:\n    certSANs:\n      - {{ .ClusterName }}.example\n{{- end }}\n",
+	}
+	for name, text := range ours {
+		if strings.HasPrefix(name, "c/") {
+			name, text = paths.Replace(name), values.Replace(text)
+		}
+		theirs[name] = text
+	}
+	return theirs
+}
+
+func TestAnAdoptedHostnameWithoutAutoIsMigrated(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "v1.13", nil)
+	s = s.adopt(withoutKeys(s.configs(), generatedOnly...))
+	if contract := s.nodes()[0].VersionContract; contract == "v1.13" {
+		t.Fatalf("the generator of %s has auto already", contract)
+	}
+	if got, want := keptOf(s.migrate()), []string{"cluster.discovery", "machine.install", "machine.kubelet"}; !slices.Equal(got, want) {
+		t.Errorf("%q stay, want %q", got, want)
+	}
+}
+
+func TestAnAdoptedClusterThatWasHalfMovedByHandMovesTheRest(t *testing.T) {
+	t.Parallel()
+	for _, section := range legacy.SectionNames()[2:] { // the links and GRUB would change
+		t.Run(section, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, "v1.14", files{defaults: folders + "legacySections: [" + section + "]\n"})
+			configs := s.configs()
+			s.write(files{defaults: folders})
+			if plan := s.adopt(configs).migrate(); len(plan.Kept) > 0 {
+				t.Errorf("%+v stays", plan.Kept)
 			}
-			for _, r := range d.Nodes {
-				file := "nodes/" + r.Node.File
-				if label := r.Node.Labels[machineconfig.AutoHostnameLabel]; label != "" {
-					tree[file] = strings.Replace(tree[file], "}", ", "+machineconfig.AutoHostnameLabel+": "+label+"}", 1)
-				}
-				if r.Node.InstallDisk == "" {
-					tree[file] += "installDisk: null\n"
-				}
-			}
-			newSite(t, c.contract, tree).migrate()
 		})
 	}
 }

@@ -19,6 +19,8 @@ import (
 const (
 	installKind        = "UnattendedInstallConfig"
 	authenticationKind = "KubeAuthenticationConfig"
+	serverKind         = "KubeAPIServerConfig"
+	networkKind        = "KubeNetworkConfig"
 	authorizerKind     = "KubeAuthorizerConfig"
 	encryptionKind     = "KubeEtcdEncryptionConfig"
 )
@@ -27,7 +29,6 @@ const (
 type attempt struct {
 	*cluster
 	kept  kept
-	moved map[string]bool // the sections whose keys have moved in a patch
 	texts map[*file]string
 	added map[string]*newFile // by path
 
@@ -38,111 +39,88 @@ type attempt struct {
 
 // outcome is the config of a node after an attempt.
 type outcome struct {
-	node    *node
-	config  machineconfig.Config
-	form    canonical.Form
-	changes []canonical.Change // without the inherent ones
-	// inherent has the names of those.
-	inherent  []string
-	obstacles []obstacle
+	node   *node
+	config machineconfig.Config
+	// form is nil if the config cannot be rendered. expected is the old one with the changes that the migration announces.
+	form, expected canonical.Form
+	changes        []canonical.Change
+	inherent       []string // the names of the announced changes
+	findings       inventory.Findings
+	rejected       []string // the kinds that Talos newly rejects
+	obstacles      []obstacle
 }
 
-// stage says how far a config has got. An obstacle hides those of later stages.
-type stage int
-
-const (
-	rendering stage = iota
-	comparing
-)
-
-// obstacle is a reason not to write an attempt.
-type obstacle struct {
-	node  *node
-	stage stage
-	text  string
-	// kind is set if the text names a setting that would change.
-	kind string
-}
-
-func (o obstacle) reason() string {
-	if o.kind != "" {
-		return "moving it would change " + o.text
+// try makes an attempt. Further sections may stay, if their keys have no equivalent.
+func (c *cluster) try(ctx context.Context, staying kept) (*attempt, error) {
+	a := &attempt{cluster: c, kept: staying, added: map[string]*newFile{}}
+	if err := a.rewrite(); err != nil {
+		return nil, err
 	}
-	return "moving it would be an error: " + o.text
-}
-
-// describe names each obstacle once, with its nodes.
-func describe(obstacles []obstacle) string {
-	const limit = 20
-	var lines []string
-	nodes := map[string][]*node{}
-	for _, o := range obstacles {
-		text := o.text
-		if o.kind != "" {
-			text += " would change"
-		}
-		if nodes[text] = append(nodes[text], o.node); len(nodes[text]) == 1 {
-			lines = append(lines, text)
-		}
+	if err := a.undoGeneratorChanges(); err != nil {
+		return nil, err
 	}
-	for i, text := range lines {
-		lines[i] = namesOf(nodes[text], func(*node) bool { return true }) + ": " + text
+	if err := a.render(ctx); err != nil {
+		return nil, err
 	}
-	if len(lines) > limit {
-		lines = append(lines[:limit], fmt.Sprintf("and %d more", len(lines)-limit))
+	if slices.ContainsFunc(a.outcomes, func(o outcome) bool { return o.form == nil }) {
+		// The other differences are no obstacles yet, because no patch has tried to remove them.
+		a.keepRenderObstacles(nil)
+		return a, nil
 	}
-	return "the migration would not keep the meaning of each config:\n  " + strings.Join(lines, "\n  ") +
-		"\nChange or remove these settings in a commit of their own, or keep the contract: Talos 1.14 still reads v1alpha1"
-}
-
-// try makes an attempt, and proves it for some nodes. Further sections may stay, if their keys have no equivalent.
-func (c *cluster) try(ctx context.Context, k kept, nodes []*node) (*attempt, error) {
-	a := &attempt{cluster: c, kept: k, added: map[string]*newFile{}}
-	err := a.rewrite()
-	if err == nil {
-		err = a.render(ctx, nodes)
-	}
-	for _, early := range []bool{true, false} {
-		if err != nil || slices.ContainsFunc(a.obstacles, func(o obstacle) bool { return o.stage == rendering }) {
-			break
-		}
-		var closed bool
+	const passes = 2 // the second is for the nodes whose own patches override a layer of the first
+	for range passes {
 		before := a.obstacles
-		if closed, err = a.closeGaps(early); closed && err == nil {
-			err = a.render(ctx, nodes)
+		if !a.restoreSettings() {
+			break
 		}
-		if slices.ContainsFunc(a.obstacles, func(o obstacle) bool { return o.stage == rendering }) {
-			a.obstacles = before // an error in a patch of ours would not tell the operator anything
+		if err := a.render(ctx); err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(a.outcomes, func(o outcome) bool { return o.form == nil }) {
+			a.keepRenderObstacles(before)
 			break
 		}
 	}
-	return a, err
+	return a, nil
+}
+
+// keepRenderObstacles leaves only the obstacles of configs that cannot be rendered. An error in a patch of ours would tell the
+// operator nothing, so the earlier obstacle that it was to remove takes its place.
+func (a *attempt) keepRenderObstacles(earlier []obstacle) {
+	a.obstacles = nil
+	for _, o := range a.outcomes {
+		if o.form != nil {
+			continue
+		}
+		found := o.obstacles[0]
+		if i := slices.IndexFunc(earlier, func(e obstacle) bool { return e.section == found.section }); i >= 0 {
+			found = earlier[i]
+		}
+		a.obstacles = append(a.obstacles, found)
+	}
 }
 
 // rewrite moves the keys of all patches.
 func (a *attempt) rewrite() error {
-	results := map[*file]patches.Migrated{}
-	for settled := false; !settled; {
-		settled = true
-		for _, f := range a.files {
-			result, err := a.migrateFile(f)
-			if err != nil {
-				return err
-			}
-			for _, kind := range slices.Sorted(maps.Keys(result.Stuck)) {
-				a.kept, settled = a.kept.with(sectionOf(kind), result.Stuck[kind]), false
-			}
-			results[f] = result
-		}
+	results, err := a.migrateFiles()
+	if err == nil && !a.kept.has(serverKind) && slices.ContainsFunc(a.nodes, (*node).needsAuthenticator) {
+		a.kept.add(sectionOf(serverKind), oidcSetting, "its document takes no oidc- flags")
+		results, err = a.migrateFiles()
+	}
+	if err != nil {
+		return err
 	}
 	if err := a.refuseFixed(); err != nil {
 		return err
 	}
-	a.moved, a.texts = map[string]bool{}, map[*file]string{}
+	a.texts = map[*file]string{}
 	var split []*file
 	for _, f := range a.files {
-		for _, kind := range results[f].Kinds {
-			a.moved[sectionOf(kind)], a.texts[f] = true, results[f].Text
+		switch {
+		case results[f].Empty:
+			a.texts[f] = ""
+		case len(results[f].Kinds) > 0:
+			a.texts[f] = results[f].Text
 		}
 		if results[f].ControlPlane != "" {
 			split = append(split, f)
@@ -166,19 +144,32 @@ func (a *attempt) sharesKind(text string, except []*file) bool {
 	})
 }
 
-// migrateFile returns the rewritten file. Stuck has the reason why each section must stay.
-func (a *attempt) migrateFile(f *file) (patches.Migrated, error) {
-	m := patches.Migration{Template: f.Template, Keep: a.kept.kinds(), Split: slices.ContainsFunc(f.readers, func(n *node) bool {
-		return n.isWorker() || slices.ContainsFunc(n.slots, func(s *slot) bool { return s.anyRole && slices.Contains(s.files, f) })
-	})}
-	result, err := m.Apply(string(f.Text))
-	if err != nil || f.fixed != "" {
-		return a.inspectFixed(f, err)
+// migrateFiles returns the rewritten files, and keeps the sections in which a key cannot move.
+func (a *attempt) migrateFiles() (map[*file]patches.Migrated, error) {
+	results := map[*file]patches.Migrated{}
+	for staying := -1; staying < len(a.kept); {
+		staying = len(a.kept)
+		manifests := a.listManifests()
+		for _, f := range a.files {
+			result, err := a.migrationOf(f, manifests).Apply(string(f.Text))
+			if err != nil || f.fixed != "" {
+				result, err = patches.Migrated{}, a.inspectFixed(f, err)
+			}
+			if err != nil {
+				return nil, err
+			}
+			a.keepStuck(f, result)
+			results[f] = result
+		}
 	}
-	for kind, key := range result.Stuck {
-		result.Stuck[kind] = fmt.Sprintf("%s in %s cannot be moved to a document", key, shown(f.path()))
+	return results, nil
+}
+
+func (a *attempt) keepStuck(f *file, result patches.Migrated) {
+	for _, kind := range slices.Sorted(maps.Keys(result.Stuck)) {
+		key := result.Stuck[kind]
+		a.kept.add(sectionOf(kind), key, fmt.Sprintf("%s in %s cannot be moved to a document", key, f.name()))
 	}
-	return result, nil
 }
 
 // migrated returns a node as the inventory has it after the attempt.
@@ -189,7 +180,7 @@ func (a *attempt) migrated(n *node) inventory.Node {
 	}
 	var sections []string
 	for _, s := range legacy.Sections() {
-		if a.kept[s.Name] != "" {
+		if a.kept.hasSection(s.Name) {
 			sections = append(sections, s.Name)
 		}
 	}
@@ -199,40 +190,54 @@ func (a *attempt) migrated(n *node) inventory.Node {
 	return next
 }
 
-func (a *attempt) render(ctx context.Context, nodes []*node) error {
-	a.outcomes, a.obstacles = make([]outcome, len(nodes)), nil
-	err := a.forEach(ctx, nodes, func(i int, n *node) error {
+func (a *attempt) render(ctx context.Context) error {
+	a.outcomes, a.obstacles = make([]outcome, len(a.nodes)), nil
+	err := a.forEach(ctx, a.nodes, func(i int, n *node) error {
 		a.outcomes[i] = a.compare(n)
 		return nil
 	})
 	for _, o := range a.outcomes {
 		a.obstacles = append(a.obstacles, o.obstacles...)
 	}
-	slices.SortStableFunc(a.obstacles, func(x, y obstacle) int { return int(x.stage - y.stage) })
 	return err
 }
 
 func (a *attempt) compare(n *node) outcome {
 	config, findings, err := a.source.PreviewPatches(a.migrated(n), a.patchesOf(n))
-	o := outcome{node: n, config: config}
+	o := outcome{node: n, config: config, findings: findings, expected: n.form}
 	if err == nil {
 		o.form, err = canonical.Of(config.Data(), canonical.Hardware{})
 	}
 	if err != nil {
-		o.obstacles = []obstacle{{node: n, stage: rendering, text: messageOf(n, err)}}
+		o.obstacles = []obstacle{renderObstacle(n, err)}
 		return o
 	}
-	for _, f := range findings {
-		if f.Severity == inventory.Error && !slices.Contains(n.errors, f.Rule) {
-			o.obstacles = append(o.obstacles, obstacle{node: n, stage: comparing, text: strings.ReplaceAll(f.Message, n.ID(), "the node")})
-		}
+	o.expectEtcFiles()
+	if a.movesAPIServer(n) {
+		o.expectAuthenticationFile()
 	}
-	for _, c := range canonical.Diff(n.form, o.form) {
-		if c.Inherent {
+	for _, c := range canonical.Diff(o.expected, o.form) {
+		switch {
+		case n.awaitsDisk() && patches.SectionAt(c.Kind, c.Path) == legacy.Install:
+		case n.isMadeUp() && losesAddressHostname(c): // a deletion in a shared layer would also take the hostnames of other new nodes
+		case c.Inherent:
 			o.inherent = append(o.inherent, c.String())
-			continue
+		default:
+			o.changes = append(o.changes, c)
+			o.obstacles = append(o.obstacles, obstacle{node: n, section: patches.SectionAt(c.Kind, c.Path), setting: a.nameOf(c)})
 		}
-		o.changes, o.obstacles = append(o.changes, c), append(o.obstacles, obstacle{node: n, stage: comparing, text: a.nameOf(c), kind: c.Kind})
 	}
+	o.rejected = slices.DeleteFunc(findRejectedKinds(config), func(kind string) bool {
+		return slices.Contains(n.rejected, kind) || n.awaitsDisk() && kind == installKind
+	})
+	o.obstacles = append(o.obstacles, findRejections(o)...)
 	return o
 }
+
+// movesAPIServer reports whether a node gets the API server's documents with this attempt.
+func (a *attempt) movesAPIServer(n *node) bool {
+	return !n.isWorker() && !a.kept.has(serverKind) && !slices.Contains(n.config.Kinds(), serverKind)
+}
+
+// awaitsDisk reports whether a made-up node would get its install disk from a patch of its own.
+func (n *node) awaitsDisk() bool { return n.isMadeUp() && n.form.Find(installKind, "") == nil }

@@ -12,6 +12,10 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"golang.org/x/sync/errgroup"
 
+	"cmp"
+
+	"gopkg.in/yaml.v3"
+
 	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/internal/input"
@@ -27,11 +31,14 @@ type cluster struct {
 	Options
 	source machineconfig.Source
 	top    string // of the repository
-	nodes  []*node
-	files  []*file
+	// nodes end with the made-up ones.
+	nodes []*node
+	files []*file
 	// strangers has a node of another cluster for each file and folder that one reads.
 	strangers map[string]string
 	readers   map[string][]*node // of each folder
+	// unproven has the patches of the made-up nodes that cannot be rendered, each with the reason.
+	unproven map[string]string
 	// generator has what the generator changes, by role, contract and legacySections.
 	generator map[string]generatorDiff
 }
@@ -43,8 +50,13 @@ type node struct {
 	slots   []*slot
 	config  machineconfig.Config
 	form    canonical.Form
-	pasted  bool             // a patch has documents for the new contract already
-	errors  []inventory.Rule // that validation reports already
+	pasted  bool       // a patch has documents for the new contract already
+	legacy  *yaml.Node // the v1alpha1 document of the config
+	// findings and rejected are what validation reports already.
+	findings inventory.Findings
+	rejected []string
+	// standsFor describes a made-up node.
+	standsFor string
 }
 
 func (n *node) isWorker() bool { return n.MachineType() == "worker" }
@@ -74,7 +86,7 @@ type file struct {
 func (f *file) path() string { return f.Location.Path }
 
 func readCluster(ctx context.Context, o Options) (*cluster, error) {
-	c := &cluster{Options: o, source: machineconfig.Source{Inventory: o.Inventory}, strangers: map[string]string{}, readers: map[string][]*node{}, generator: map[string]generatorDiff{}}
+	c := &cluster{Options: o, source: machineconfig.Source{Inventory: o.Inventory}, strangers: map[string]string{}, unproven: map[string]string{}, readers: map[string][]*node{}, generator: map[string]generatorDiff{}}
 	if c.top = checkout.Top(o.Inventory); c.top == "" {
 		c.top = filepath.Dir(checkout.Resolved(o.Inventory))
 	}
@@ -89,15 +101,11 @@ func readCluster(ctx context.Context, o Options) (*cluster, error) {
 	if err := c.checkNodes(); err != nil {
 		return nil, err
 	}
-	err := c.forEach(ctx, c.nodes, func(_ int, n *node) (err error) {
-		if n.patches, err = c.source.Patches(n.Node); err == nil {
-			err = c.readConfig(n)
-		}
-		return err
-	})
+	err := c.forEach(ctx, c.nodes, func(_ int, n *node) error { return c.readNode(n) })
 	if err != nil {
 		return nil, err
 	}
+	c.addMadeUpNodes()
 	return c, c.findSlots(ctx)
 }
 
@@ -118,11 +126,16 @@ func (c *cluster) forEach(ctx context.Context, nodes []*node, do func(int, *node
 	return workers.Wait()
 }
 
+// namesOf names a made-up node only if no real one applies.
 func namesOf(nodes []*node, applies func(*node) bool) string {
 	var names []string
 	for _, n := range nodes {
-		if applies(n) {
+		switch {
+		case !applies(n):
+		case !n.isMadeUp():
 			names = append(names, n.Name)
+		case len(names) == 0:
+			return n.label()
 		}
 	}
 	return wording.FoldNames(names)
@@ -157,26 +170,31 @@ func (c *cluster) adoptCommand() string {
 	return wording.Command("provision", "cluster", "adopt", "--cluster", c.Cluster, "--talosconfig", talosconfig)
 }
 
-func (c *cluster) readConfig(n *node) error {
+func (c *cluster) readNode(n *node) error {
+	all, err := c.source.Patches(n.Node)
+	if err != nil {
+		return err
+	}
+	references := n.references()
+	n.patches = slices.DeleteFunc(all, func(p machineconfig.Patch) bool { return !slices.Contains(references, p.Reference) })
 	config, findings, err := c.source.PreviewPatches(n.Node, n.patches)
 	if err == nil && isRejected(findings) && patches.FormOf(n.VersionContract) == patches.Legacy {
 		config, findings, err = c.source.PreviewPatches(n.Node, beforePasting(config, n.patches))
-		n.pasted = true
+		n.pasted = !n.isMadeUp()
 	}
 	if err != nil {
 		return err
 	}
 	for _, f := range findings {
-		if f.Severity == inventory.Error && f.Rule == inventory.RuleConfigTalos {
+		if f.Severity == inventory.Error && f.Rule == inventory.RuleConfigTalos && !n.isMadeUp() {
 			return refuse("the config is invalid already: %s; see\n  provision inventory validate", f.Message)
-		} else if f.Severity == inventory.Error {
-			n.errors = append(n.errors, f.Rule)
 		}
 	}
 	if n.form, err = canonical.Of(config.Data(), canonical.Hardware{}); err != nil {
 		return fmt.Errorf("read the machine config of %s: %w", n.ID(), err)
 	}
-	n.config = config
+	n.config, n.findings, n.rejected = config, findings, findRejectedKinds(config)
+	n.legacy = cmp.Or(legacyRoots(config.Data())...)
 	return nil
 }
 
@@ -209,8 +227,8 @@ func (c *cluster) noteStranger(n inventory.Node) {
 func (c *cluster) findSlots(ctx context.Context) error {
 	known := map[string]*file{}
 	for _, n := range c.nodes {
-		byRole := slices.ContainsFunc(n.Patches(), func(r inventory.Reference) bool { return strings.Contains(r.Written, ".role") })
-		for _, r := range n.Patches() {
+		byRole := n.hasLayersByRole()
+		for _, r := range n.references() {
 			s := &slot{reference: r, folder: c.ownFolder(n, r), anyRole: byRole && !strings.Contains(r.Written, "{{")}
 			for _, p := range n.patches {
 				id := identify(p.Location)
@@ -225,7 +243,6 @@ func (c *cluster) findSlots(ctx context.Context) error {
 			}
 			n.slots, c.readers[s.folder] = append(n.slots, s), append(c.readers[s.folder], n)
 		}
-		n.patches = nil
 	}
 	return c.ensureFolders()
 }
@@ -234,6 +251,9 @@ func (c *cluster) findSlots(ctx context.Context) error {
 func (c *cluster) ownFolder(n *node, r inventory.Reference) string {
 	l, err := c.source.Locate(n.Node, r)
 	if err != nil || l.Command != nil || filepath.IsAbs(r.Written) || !c.contains(l.Path) || c.strangers[identify(l)] != "" {
+		return ""
+	}
+	if strings.Contains(l.Path, madeUpName) {
 		return ""
 	}
 	if info, err := os.Stat(l.Path); err == nil && info.IsDir() || err != nil && strings.HasSuffix(r.Written, "/") {

@@ -38,32 +38,29 @@ func legacyRoots(text []byte) (roots []*yaml.Node) {
 	return roots
 }
 
-// inspectFixed returns the sections that stay because a patch cannot be rewritten. Those are all but the ones that Talos would
+// inspectFixed keeps the sections that must stay because a patch cannot be rewritten. Those are all but the ones that Talos would
 // refuse, and whose replacement the next run can compare.
-func (a *attempt) inspectFixed(f *file, unreadable error) (patches.Migrated, error) {
+func (a *attempt) inspectFixed(f *file, unreadable error) error {
 	if errors.Is(unreadable, patches.ErrJSONPatch) {
-		return patches.Migrated{}, refuse("%s cannot be rewritten: %v. %s", f.name(), unreadable, strategicRemedy(f))
+		return refuse("%s cannot be rewritten: %v. %s", f.name(), unreadable, strategicRemedy(f))
 	}
 	if f.fixed == "" {
 		f.fixed = unreadable.Error()
 	}
-	stuck := map[string]string{}
 	result, _ := patches.Migration{Keep: a.kept.kinds()}.Apply(string(f.Filled)) // if that fails, the comparison finds its keys
-	for kind, key := range result.Stuck {
-		stuck[kind] = fmt.Sprintf("%s in %s cannot be moved to a document", key, f.name())
-	}
+	a.keepStuck(f, result)
 	for _, root := range legacyRoots(f.Filled) {
 		for _, row := range patches.Conflicts() {
-			if valueAt(root, row.Path()...) == nil || a.kept.has(row.Kind) || stuck[row.Kind] != "" {
+			if valueAt(root, row.Path()...) == nil || a.kept.has(row.Kind) {
 				continue
 			}
 			r := patches.ToDocuments(root, []string{row.Key}, func(string, []string, *yaml.Node) bool { return true })
 			if len(r.Notes) > 0 || strings.Contains(r.Text, "$patch") || patches.FormOf(f.readers[0].VersionContract) != patches.Legacy {
-				stuck[row.Kind] = fmt.Sprintf("%s has it, and cannot be rewritten: %s", f.name(), f.fixed)
+				a.kept.add(sectionOf(row.Kind), row.Key, fmt.Sprintf("%s has it, and cannot be rewritten: %s", f.name(), f.fixed))
 			}
 		}
 	}
-	return patches.Migrated{Stuck: stuck}, nil
+	return nil
 }
 
 // refuseFixed returns the remedy for each patch that cannot be rewritten, and has keys that conflict with the new documents.

@@ -2,11 +2,12 @@ package migrate
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 
 	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/config/patches"
@@ -59,32 +60,70 @@ const (
 	lateHeading  = "# v1alpha1 implied these values, or merged them from several patches. Documents do not, so they are written out.\n"
 )
 
-// closeGaps adds patches that give the settings their old values, and reports whether there are any. The early ones precede
-// the operator's patches, and undo what the generator has changed. The others follow them.
-func (a *attempt) closeGaps(early bool) (closed bool, err error) {
-	type gap struct {
-		edits []edit
-		nodes []*node
-	}
-	var texts []string
-	gaps := map[string]*gap{}
-	for _, o := range a.outcomes {
-		generator, err := a.generatorChanges(o.node)
+// undoGeneratorChanges adds the patches that precede the operator's, and give them the config that they were written for.
+func (a *attempt) undoGeneratorChanges() error {
+	var all gaps
+	for _, n := range a.nodes {
+		generator, err := a.generatorChanges(n)
 		if err != nil {
-			return false, err
+			return err
 		}
-		for _, edits := range a.editsOf(o, early, generator) {
-			text := documentsOf(edits)
-			if gaps[text] == nil {
-				gaps[text], texts = &gap{edits: edits}, append(texts, text)
+		for _, c := range generator.changes {
+			if !slices.Contains(c.Path, "certExtraSANs") || n.findDeletionOfGeneratedSANs() == "" {
+				all.add(n, a.undo(c, generator.before))
 			}
-			gaps[text].nodes = append(gaps[text].nodes, o.node)
+		}
+		if a.movesAPIServer(n) {
+			all.add(n, orderAuthorizers(n.form))
 		}
 	}
-	for _, text := range texts {
-		closed = a.place(gaps[text].edits, gaps[text].nodes, early) || closed
+	a.place(slices.DeleteFunc(all, a.isSetByPatches), true)
+	return nil
+}
+
+// isSetByPatches reports whether the operator's patches set the key of a gap on all its nodes anyway.
+func (a *attempt) isSetByPatches(g *gap) bool {
+	first := g.edits[0]
+	isAppendedTo := first.value.Kind == yaml.SequenceNode
+	return len(first.path) > 0 && !isAppendedTo && !slices.ContainsFunc(g.nodes, func(n *node) bool { return !a.mentions(n.slots, first) })
+}
+
+// restoreSettings adds the patches that follow the operator's, and give the settings that still differ their old values.
+// It reports whether there are any.
+func (a *attempt) restoreSettings() bool {
+	var all gaps
+	for _, o := range a.outcomes {
+		for _, c := range o.changes {
+			all.add(o.node, a.undo(c, o.expected))
+			if losesAddressHostname(c) {
+				all.add(o.node, []edit{{kind: c.Kind, value: deletion(), alone: true}})
+			}
+		}
+		if o.node.isWorker() && slices.Contains(o.rejected, networkKind) {
+			all.add(o.node, a.copyMaskSizes())
+		}
 	}
-	return closed, nil
+	public := slices.DeleteFunc(all, func(g *gap) bool {
+		return slices.ContainsFunc(g.edits, func(e edit) bool { return !a.isPublic(e) })
+	})
+	return a.place(public, false)
+}
+
+// copyMaskSizes returns those of the control planes. They have no effect on a worker, but it validates the pod subnets with them.
+func (a *attempt) copyMaskSizes() (edits []edit) {
+	first := max(0, slices.IndexFunc(a.nodes, func(n *node) bool { return !n.isWorker() }))
+	ipv4, ipv6 := canonical.MaskSizeFlags()
+	for _, flag := range []canonical.Flag{ipv4, ipv6} {
+		if size := valueAt(a.nodes[first].form.Find(networkKind, ""), flag.Path...); size != nil {
+			edits = append(edits, edit{kind: networkKind, path: flag.Path, value: size})
+		}
+	}
+	return edits
+}
+
+// losesAddressHostname reports whether a node was named after its address, which only a config without a HostnameConfig is.
+func losesAddressHostname(c canonical.Change) bool {
+	return c.String() == "HostnameConfig.auto" && textAt(c.Before) == nethelpers.AutoHostnameKindAddr.String()
 }
 
 // generatorDiff has the generated settings before a migration, and how they change.
@@ -114,50 +153,39 @@ func (a *attempt) generatorChanges(n *node) (generatorDiff, error) {
 	return a.generator[key], nil
 }
 
-// editsOf returns the edits for each document of a node that has changed.
-func (a *attempt) editsOf(o outcome, early bool, generator generatorDiff) (all [][]edit) {
-	for _, c := range o.changes {
-		var edits []edit
-		g := slices.IndexFunc(generator.changes, func(g canonical.Change) bool { return g.String() == c.String() })
-		byGenerator := early && g >= 0
-		switch {
-		case c.Kind == authorizerKind && early:
-			edits = orderAuthorizers(o.node.form)
-		case c.Kind == encryptionKind && byGenerator:
-			edits = allowPlaintext(c)
-		case byGenerator && a.canWrite(c):
-			edits = restore(generator.changes[g], generator.before)
-		case !early && a.canWrite(c):
-			edits = restore(c, o.node.form)
-		}
-		if a.kept.has(c.Kind) {
-			edits = asKeys(edits)
-		}
-		if len(edits) == 0 || !byGenerator && slices.ContainsFunc(edits, func(e edit) bool { return !a.isPublic(e) }) {
-			continue
-		}
-		i := slices.IndexFunc(all, func(known []edit) bool { // a new default has a document to itself, so that it can be removed
-			return known[0].kind == edits[0].kind && known[0].name == edits[0].name && effectOf(known) == effectOf(edits)
-		})
-		if i < 0 {
-			all = append(all, edits)
-		} else if !strings.Contains(documentsOf(all[i]), documentsOf(edits)) {
-			all[i] = append(all[i], edits...)
-		}
+// undo returns the edits that take a change back, or none if its section had better stay.
+func (a *attempt) undo(c canonical.Change, old canonical.Form) (edits []edit) {
+	switch {
+	case c.Kind == encryptionKind:
+		edits = allowPlaintext(c)
+	case c.Kind == "DiscoveryServiceConfig" && c.Before == nil:
+		edits = []edit{{kind: c.Kind, name: "default", value: deletion(), alone: true}}
+	case a.canWrite(c):
+		edits = restore(c, old)
 	}
-	return all
+	if c.Kind != canonical.Legacy && a.kept.has(c.Kind) {
+		return asKeys(edits)
+	}
+	return edits
 }
 
 // canWrite reports whether a patch of ours should give a setting its old value. Otherwise its section had better stay.
 func (a *attempt) canWrite(c canonical.Change) bool {
 	if c.Kind == canonical.Legacy {
-		return slices.ContainsFunc(patches.Conflicts(), func(row patches.Conflict) bool { return row.Covers(c.String()) && a.kept.has(row.Kind) })
+		return strings.HasPrefix(c.String(), "machine.features.") ||
+			slices.ContainsFunc(patches.Conflicts(), func(row patches.Conflict) bool { return row.Covers(c.String()) && a.kept.has(row.Kind) })
 	}
 	switch i := slices.IndexFunc(patches.Conflicts(), func(row patches.Conflict) bool { return row.Kind == c.Kind }); {
-	case strings.Contains(c.String(), "("), slices.Contains([]string{installKind, authorizerKind, "KubeProxyConfig"}, c.Kind):
+	case strings.Contains(c.String(), "("), slices.Contains([]string{authorizerKind, "KubeProxyConfig", "DiscoveryServiceConfig"}, c.Kind):
 		return false
+	case c.Kind == installKind: // a pinned installer would not follow the inventory's version
+		return slices.Contains(c.Path, "provisioning")
+	case slices.Contains(c.Path, "image"), losesAddressHostname(c):
+		return false
+	case slices.Contains([]string{"SysctlConfig", "SysfsConfig", "EnvironmentConfig"}, c.Kind):
+		return true
 	case i >= 0:
-		return !patches.Conflicts()[i].HasSecret() || c.Kind == "KubeServiceAccountConfig" && slices.Equal(c.Path, []string{"issuer", "issuerURL"})
+		return !patches.Conflicts()[i].HasSecret()
 	}
 	return effectOf([]edit{{kind: c.Kind, path: c.Path}}) != ""
 }
@@ -188,7 +216,11 @@ func asKeys(edits []edit) (legacy []edit) {
 		if len(r.Notes) > 0 || r.Text == "" || e.name != "" {
 			return nil
 		}
-		legacy = append(legacy, edit{kind: canonical.Legacy, value: legacyRoots([]byte(r.Text))[0], alone: true})
+		key := edit{kind: canonical.Legacy, value: legacyRoots([]byte(r.Text))[0], alone: true}
+		for key.value.Kind == yaml.MappingNode && len(key.value.Content) == 2 && valueAt(key.value, "$patch") == nil {
+			key.path, key.value = append(key.path, key.value.Content[0].Value), key.value.Content[1]
+		}
+		legacy = append(legacy, key)
 	}
 	return legacy
 }
@@ -200,6 +232,9 @@ func orderAuthorizers(old canonical.Form) []edit {
 		if kind := valueAt(d.Root, "type"); d.Kind == authorizerKind && kind != nil {
 			edits = append(edits, edit{kind: authorizerKind, name: d.Name, path: []string{"type"}, value: kind, alone: true})
 		}
+	}
+	if len(edits) >= 4 && edits[2].name == "node" && edits[3].name == "rbac" { // as generated
+		return nil
 	}
 	return edits
 }
@@ -228,40 +263,4 @@ func documentsOf(edits []edit) string {
 		documents = append(documents, edits[0].document(shared))
 	}
 	return strings.Join(documents, "---\n")
-}
-
-// place adds documents to the layers that only some nodes read, and reports whether there are such layers.
-func (a *attempt) place(edits []edit, nodes []*node, early bool) bool {
-	text, kind := documentsOf(edits), edits[0].kind
-	if len(a.outcomes) < len(a.nodes) { // only one node is tried, so it stands for all that read the same folders
-		nodes = a.nodes
-	}
-	forAnyRole := slices.ContainsFunc(nodes, (*node).isWorker) || !strings.HasPrefix(kind, "Kube") && !strings.HasPrefix(text, "cluster:")
-	folders, ok := a.cover(nodes, func(n *node, i int, s *slot) bool {
-		return (forAnyRole || !s.anyRole) && (early || !slices.ContainsFunc(n.slots[i+1:], func(later *slot) bool { return a.mentions(later, kind) }))
-	})
-	for _, folder := range folders {
-		path, heading, comment := filepath.Join(folder, lastPrefix+contractName), lateHeading, ""
-		if early {
-			path, heading = filepath.Join(folder, firstPrefix(folder)+contractName), earlyHeading
-		}
-		if effect := effectOf(edits); effect != "" && early && ok {
-			comment = "# Remove this document to turn on " + effect + ".\n"
-			a.defaults = append(a.defaults, Default{kind, shown(path), effect})
-		}
-		if ok {
-			a.add(path, heading+"---\n", comment+text, nil)
-		}
-	}
-	return ok
-}
-
-// mentions reports whether a patch of a slot has a kind.
-func (a *attempt) mentions(s *slot, kind string) bool {
-	for path, f := range a.added {
-		if filepath.Dir(path) == s.folder && f.from != nil && strings.Contains(string(f.Text), kind) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(s.files, func(f *file) bool { return strings.Contains(a.textOf(f), kind) })
 }

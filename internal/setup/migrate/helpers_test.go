@@ -6,6 +6,8 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -127,14 +129,16 @@ func (s site) prepare() (*migrate.Plan, error) {
 	return migrate.Prepare(s.t.Context(), migrate.Options{Cluster: "k8s", Inventory: s.path("nodes"), Nodes: s.nodes()})
 }
 
-// migrate migrates the cluster, and checks what must hold after each migration.
-func (s site) migrate() *migrate.Plan {
+// migrate migrates the cluster, and checks what must hold after each migration. Only the announced settings may change.
+func (s site) migrate(announced ...string) *migrate.Plan {
 	s.t.Helper()
-	return s.migrateFrom(s.configs())
+	return s.migrateFrom(s.configs(), announced...)
 }
 
-func (s site) migrateFrom(before map[string][]byte) *migrate.Plan {
+func (s site) migrateFrom(before map[string][]byte, announced ...string) *migrate.Plan {
 	s.t.Helper()
+	s.t.Cleanup(s.logPatchesOnFailure)
+	oldFiles, oldWarnings := s.files(), s.findingsByRule()
 	plan, err := s.prepare()
 	if err == nil {
 		err = plan.Write(s.t.Context())
@@ -143,7 +147,10 @@ func (s site) migrateFrom(before map[string][]byte) *migrate.Plan {
 		s.t.Fatal(err)
 	}
 	for id, after := range s.configs() {
-		if changed := differences(before[id], after); len(changed) > 0 || !strings.HasPrefix(id, "k8s/") && string(after) != string(before[id]) {
+		changed := slices.DeleteFunc(differences(before[id], after), func(name string) bool {
+			return slices.ContainsFunc(announced, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+		})
+		if len(changed) > 0 || !strings.HasPrefix(id, "k8s/") && string(after) != string(before[id]) {
 			s.t.Errorf("%s has changed: %q", id, changed)
 		}
 	}
@@ -155,13 +162,40 @@ func (s site) migrateFrom(before map[string][]byte) *migrate.Plan {
 	if again, err := s.prepare(); err != nil || len(again.Files) > 0 {
 		s.t.Errorf("a second migration: %v, %+v", err, again)
 	}
+	for rule, found := range s.findingsByRule() {
+		if len(found) > len(oldWarnings[rule]) {
+			s.t.Errorf("the migration has added a warning: %v", found)
+		}
+	}
+	s.checkWritten(oldFiles)
+	return plan
+}
+
+func (s site) findingsByRule() map[inventory.Rule]inventory.Findings {
+	byRule := map[inventory.Rule]inventory.Findings{}
+	for _, f := range new(machineconfig.Reviewer).Check(machineconfig.Source{Inventory: s.path("nodes")}, s.nodes()) {
+		byRule[f.Rule] = append(byRule[f.Rule], f)
+	}
+	return byRule
+}
+
+var contentLine = regexp.MustCompile(`(?m)^\s*[^#\s-]`)
+
+func (s site) checkWritten(old files) {
+	s.t.Helper()
 	b := must(bundle())
 	for name, text := range s.files() {
-		if name != "secrets.yaml" && (strings.Contains(text, b.Secrets.SecretboxEncryptionSecret) || strings.Contains(text, b.Cluster.Secret) || strings.Contains(text, "PRIVATE KEY")) {
+		if before, existed := old[name]; existed && before == text {
+			continue
+		}
+		isBare := !contentLine.MatchString(text) && !machineconfig.GitIgnores(s.path(name)) // other hosts have copies, which must stay ignored
+		if isBare || strings.HasPrefix(filepath.Base(name), "000") {
+			s.t.Errorf("%s does not read well:\n%s", name, text)
+		}
+		if !strings.Contains(name, "-secrets") && (strings.Contains(text, b.Secrets.SecretboxEncryptionSecret) || strings.Contains(text, b.Cluster.Secret) || strings.Contains(text, "PRIVATE KEY")) {
 			s.t.Errorf("%s has a secret of the bundle", name)
 		}
 	}
-	return plan
 }
 
 // refusal returns why the migration is refused.
@@ -180,4 +214,13 @@ func keptOf(plan *migrate.Plan) (sections []string) {
 		sections = append(sections, k.Section)
 	}
 	return sections
+}
+
+func (s site) logPatchesOnFailure() {
+	all := s.files()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if s.t.Failed() && strings.HasPrefix(name, "c/") {
+			s.t.Logf("%s:\n%s", name, all[name])
+		}
+	}
 }

@@ -48,6 +48,9 @@ func (a *attempt) inventoryChanges() ([]discovery.Change, error) {
 	}
 	usesFolder := slices.ContainsFunc(slices.Collect(maps.Keys(a.added)), func(path string) bool { return filepath.Dir(filepath.Dir(path)) == a.addedFolder() })
 	for _, n := range a.nodes {
+		if n.isMadeUp() && a.fileFor(n, "versionContract") == n.File {
+			continue
+		}
 		next := a.migrated(n)
 		if next.VersionContract != n.VersionContract {
 			set(a.fileFor(n, "versionContract"), "versionContract", next.VersionContract)
@@ -66,6 +69,11 @@ func (a *attempt) inventoryChanges() ([]discovery.Change, error) {
 			}
 			set(file, "configPatches", list...)
 		}
+		for _, s := range n.slots {
+			if a.isUnlisted(n, s) {
+				set(s.reference.Origin.File, s.reference.Field, a.remainingPaths(n, s.reference)...)
+			}
+		}
 	}
 	changes := make([]discovery.Change, 0, len(fields))
 	for _, file := range slices.Sorted(maps.Keys(fields)) {
@@ -78,11 +86,31 @@ func (a *attempt) inventoryChanges() ([]discovery.Change, error) {
 	return changes, a.checkInventory(changes)
 }
 
+// remainingReferences returns those of a node's references that stay in the inventory.
+func (a *attempt) remainingReferences(n *node) (references []inventory.Reference) {
+	for _, s := range n.slots {
+		if !s.added && !a.isUnlisted(n, s) {
+			references = append(references, s.reference)
+		}
+	}
+	return references
+}
+
+// remainingPaths returns what stays of the list that has a reference.
+func (a *attempt) remainingPaths(n *node, removed inventory.Reference) (list []string) {
+	for _, r := range a.remainingReferences(n) {
+		if r.Origin == removed.Origin {
+			list = append(list, r.Written)
+		}
+	}
+	return list
+}
+
 // withAddedFolder returns the configPatches for a file. They replace all patches from the files above it, so it repeats those.
 func (a *attempt) withAddedFolder(n *node, file string) ([]string, error) {
 	folder, err := layout.RelativePath(filepath.Join(a.Inventory, filepath.Dir(file)), a.addedFolder())
 	list := []string{filepath.ToSlash(folder) + "/{{ .labels.role }}/"}
-	for _, r := range n.Patches() {
+	for _, r := range a.remainingReferences(n) {
 		from := path.Dir(r.Origin.File)
 		if r.Field != "configPatches" && (r.Origin.File == file || r.Origin.File == n.File || len(from) > len(path.Dir(file)) && from != ".") {
 			continue
@@ -115,7 +143,7 @@ func (a *attempt) checkInventory(changes []discovery.Change) error {
 	for _, n := range a.Nodes {
 		want[n.ID()] = n
 	}
-	for _, n := range a.nodes {
+	for _, n := range a.realNodes() {
 		want[n.ID()] = a.migrated(n)
 	}
 	for _, got := range tree.Nodes {

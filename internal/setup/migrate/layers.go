@@ -75,18 +75,20 @@ const (
 	lastPrefix   = "zz-"
 )
 
-var ourName = regexp.MustCompile(`^0+-(contract|from)-`)
+var ourName = regexp.MustCompile(`^0+-+(contract|from)-`)
 
-// firstPrefix returns what puts a name before those of the operator's files in a folder.
+// firstPrefix returns what puts a name before those of the operator's files in a folder. A dash sorts before any digit.
 func firstPrefix(folder string) string {
 	entries, _ := os.ReadDir(folder) // it need not exist
-	prefix := "00-"
-	for _, e := range entries {
-		for strings.HasPrefix(e.Name(), "0") && !ourName.MatchString(e.Name()) && e.Name() < prefix+"z" && len(prefix) <= len(e.Name()) {
-			prefix = "0" + prefix
+	for _, prefix := range []string{"00-", "0-"} {
+		isPreceded := slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+			return strings.HasPrefix(e.Name(), "0") && !ourName.MatchString(e.Name()) && e.Name() < prefix+"g" // after "contract" and "from"
+		})
+		if !isPreceded {
+			return prefix
 		}
 	}
-	return prefix
+	return "0--"
 }
 
 // add adds documents to a new patch. The heading begins the file.

@@ -288,10 +288,11 @@ func TestPatchesThatDependOnEachOtherKeepTheirMeaning(t *testing.T) {
 			"c/controlplane/a.yaml": "cluster: {apiServer: {admissionControl: {$patch: delete}}}",
 			"c/controlplane/b.yaml": "cluster: {apiServer: {admissionControl: [{name: PodSecurity, configuration: {kind: PodSecurityConfiguration}}]}}",
 		}},
-		"half migrated": {files: files{"c/worker/a.yaml": head("SysctlConfig") + "params: {a: b}\n", "c/worker/b.yaml": "machine: {sysctls: {a: c}}"}, stays: "machine.sysctls"},
-		"said twice":    {files{"c/all/a.yaml": untainted, "c/controlplane/a.yaml": untainted}, "machine.nodeLabels"},
-		"custom CNI":    {files{"c/all/a.yaml": "cluster: {network: {cni: {name: custom, urls: ['https://a.example/b.yaml']}}}"}, "cluster.network"},
-		"no discovery":  {files: files{"c/all/a.yaml": "cluster: {discovery: {enabled: false}}\nmachine: {features: {kubePrism: {enabled: false}}}"}},
+		"names after addresses": {files: files{defaults: folders + "networkFrom: patches\n", "c/all/a.yaml": "machine: {features: {stableHostname: false}}"}},
+		"half migrated":         {files: files{"c/worker/a.yaml": head("SysctlConfig") + "params: {a: b}\n", "c/worker/b.yaml": "machine: {sysctls: {a: c}}"}},
+		"said twice":            {files{"c/all/a.yaml": untainted, "c/controlplane/a.yaml": untainted}, ""},
+		"custom CNI":            {files{"c/all/a.yaml": "cluster: {network: {cni: {name: custom, urls: ['https://a.example/b.yaml']}}}"}, ""},
+		"no discovery":          {files: files{"c/all/a.yaml": "cluster: {discovery: {enabled: false}}\nmachine: {features: {kubePrism: {enabled: false}}}"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

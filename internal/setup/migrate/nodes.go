@@ -66,7 +66,10 @@ func scalarsOf(node *yaml.Node, keys bool) (all []*yaml.Node) {
 
 // inBlockStyle returns a copy that is written like a patch.
 func inBlockStyle(node *yaml.Node) *yaml.Node {
-	c := &yaml.Node{Kind: node.Kind, Tag: node.Tag, Value: node.Value, Alias: node.Alias}
+	if node.Kind == yaml.AliasNode { // its anchor may be outside the copy, and rendering has limited what it expands to
+		return inBlockStyle(node.Alias)
+	}
+	c := &yaml.Node{Kind: node.Kind, Tag: node.Tag, Value: node.Value}
 	if node.Kind == yaml.ScalarNode && node.Style != 0 {
 		c.Tag = "!!str"
 	}
@@ -82,4 +85,21 @@ func encode(root *yaml.Node) string {
 	e.SetIndent(2)
 	_ = e.Encode(inBlockStyle(root)) // the nodes were parsed, or are plain texts
 	return text.String()
+}
+
+func textAt(node *yaml.Node, path ...string) string {
+	if value := valueAt(node, path...); value != nil {
+		return value.Value
+	}
+	return ""
+}
+
+// legacyValue returns the value of a dotted v1alpha1 key in a text, or nil.
+func legacyValue(text []byte, key string) *yaml.Node {
+	for _, root := range legacyRoots(text) {
+		if value := valueAt(root, strings.Split(key, ".")...); value != nil {
+			return value
+		}
+	}
+	return nil
 }

@@ -66,7 +66,7 @@ func nodeSettings() map[string]setting {
 		"file":     staying("machine.files", "machine: {files: [{path: /var/a, op: create, content: b, permissions: 0o644}]}"),
 		"disk":     {patches: files{"node/w1": "machine:\n  install:\n    diskSelector:\n      model: SYS # the small one\n"}},
 		"cmdline":  staying("machine.install", "machine: {install: {extraKernelArgs: [nomodeset], grubUseUKICmdline: false}}"),
-		"route":    inAll("machine: {network: {interfaces: [{interface: eno2, addresses: [10.9.0.2/24]}]}}"),
+		"route":    staying("machine.network.interfaces", "machine: {network: {interfaces: [{interface: eno2, addresses: [10.9.0.2/24]}]}}"),
 		"template": inAll("{{- $zone := .data.zone }}\nmachine:\n  nodeLabels:\n    zone: {{ $zone }}-{{ .name }}\n  kubelet:\n    extraArgs:\n      {{- toYaml .data.args | nindent 6 }}\n" +
 			"{{- if eq .name \"w1\" }}\n  kernel:\n    modules:\n    {{- range .data.modules }}\n      - name: {{ . }}\n    {{- end }}\n{{- else }}\ncluster:\n  coreDNS:\n    disabled: {{ .data.small }}\n{{- end }}\n"),
 	}
@@ -90,7 +90,8 @@ func clusterSettings() map[string]setting {
 		"oidc":       staying("cluster.apiServer", "cluster: {apiServer: {extraArgs: {oidc-issuer-url: 'https://a.example', oidc-client-id: b}}}"),
 		"volumes":    staying("cluster.scheduler", "cluster: {scheduler: {extraVolumes: [{hostPath: /var/a, mountPath: /a}]}}"),
 		"aescbc":     {files{"controlplane": "cluster: {aescbcEncryptionSecret: " + strings.Repeat("A", 43) + "=}"}, "cluster.secretboxEncryptionSecret"},
-		"metrics":    staying("cluster.proxy", "cluster: {proxy: {extraArgs: {metrics-bind-address: '0.0.0.0:10249'}}}"),
+		"metrics":    inAll("cluster: {proxy: {extraArgs: {metrics-bind-address: '0.0.0.0:10249', ipvs-strict-arp: 'true'}}}"),
+		"mask":       {patches: files{"controlplane": "cluster: {controllerManager: {extraArgs: {node-cidr-mask-size-ipv4: '25'}}}"}},
 	}
 }
 
@@ -141,12 +142,13 @@ func rootOf(text []byte) *yaml.Node {
 	return nil
 }
 
+// The clusters begin as patches, as a tree of topf, and as adopted configs that were generated or handwritten.
 // MIGRATE_SEEDS=200 tries more clusters.
 func TestRandomClustersKeepTheirMeaning(t *testing.T) {
 	t.Parallel()
 	needs.NoRace(t)
 	seeds, _ := strconv.Atoi(os.Getenv("MIGRATE_SEEDS"))
-	for seed := range max(seeds, 10) {
+	for seed := range max(seeds, 16) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(uint64(seed), 0)) //nolint:gosec // it must be repeatable
@@ -159,7 +161,21 @@ func TestRandomClustersKeepTheirMeaning(t *testing.T) {
 				}
 			}
 			t.Log(names)
-			newSite(t, fmt.Sprintf("v1.%d", 9+seed%5), all).migrate()
+			contract := fmt.Sprintf("v1.%d", 9+seed%5)
+			s := newSite(t, contract, all)
+			switch seed / 2 % 4 {
+			case 1:
+				s = newSite(t, contract, asTopfTree(all))
+			case 2:
+				s = s.adopt(s.configs())
+			case 3:
+				s = s.adopt(asHandwritten(s.configs(), random))
+			}
+			for _, k := range s.migrate().Kept {
+				if k.Remedy == "" && !slices.ContainsFunc(names, func(name string) bool { return settings()[name].stays == k.Section }) {
+					t.Errorf("%s stays without a remedy: %s", k.Section, k.Reason)
+				}
+			}
 		})
 	}
 }

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"errors"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,7 +17,7 @@ import (
 )
 
 // implied are the words that v1alpha1 implies, and that no patch needs to have.
-var implied = regexp.MustCompile(`^(|true|false|\$patch|delete|NoSchedule|node-role\.kubernetes\.io/control-plane|off|stable|node|rbac|Node|RBAC|other NICs)$`)
+var implied = regexp.MustCompile(`^(|true|false|\$patch|delete|NoSchedule|node-role\.kubernetes\.io/control-plane|off|stable|node|rbac|Node|RBAC|other NICs|default|audit\.k8s\.io/v1|Policy|Metadata|node\.kubernetes\.io/exclude-from-external-load-balancers|PodSecurity|EPHEMERAL|24|64)$`)
 
 // isWritten reports whether a text is known not to be secret, because the repository has it in plain text.
 func (c *cluster) isWritten(text string) bool {
@@ -25,11 +26,20 @@ func (c *cluster) isWritten(text string) bool {
 	})
 }
 
+// mayHaveSecrets reports whether the filled text may have values that the repository lacks in plain text.
+func (f *file) mayHaveSecrets() bool {
+	readsData := slices.ContainsFunc(f.readers, func(n *node) bool { return len(n.DataReferences()) > 0 })
+	return f.Protected || filepath.IsAbs(f.Reference.Written) || f.Template && readsData
+}
+
 var fieldName = regexp.MustCompile(`^[a-z]{2,12}([A-Z][A-Za-z]{1,12}){0,5}$`)
 
 // isPublic reports whether an edit may go into a plain file (I9).
 func (c *cluster) isPublic(e edit) bool {
 	if e.kind == encryptionKind { // its only edit is a constant
+		return true
+	}
+	if !slices.ContainsFunc(c.files, (*file).mayHaveSecrets) { // canWrite has left out the values of the bundle
 		return true
 	}
 	values := scalarsOf(e.value, false)

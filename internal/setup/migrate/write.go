@@ -43,7 +43,7 @@ type File struct {
 }
 
 func (a *attempt) plan(ctx context.Context) (*Plan, error) {
-	p := &Plan{Cluster: a.Cluster, VersionContract: Contract, Nodes: len(a.nodes), Files: []File{}, Defaults: a.defaults, result: a}
+	p := &Plan{Cluster: a.Cluster, VersionContract: Contract, Nodes: len(a.realNodes()), Files: []File{}, Defaults: a.defaults, result: a}
 	for _, path := range slices.Sorted(maps.Keys(a.added)) {
 		f := a.added[path]
 		if err := p.addFile(ctx, File{Path: path, Action: Create}, f.from, "", string(f.Text)); err != nil {
@@ -82,14 +82,15 @@ func (p *Plan) describe() {
 	for i, diff := range strings.Split(a.hideSecrets(strings.Join(diffs, "\x00")), "\x00")[:len(diffs)] {
 		p.Files[i].Diff = diff
 	}
-	for _, section := range slices.Sorted(maps.Keys(a.kept)) {
-		p.Kept = append(p.Kept, Kept{section, a.kept[section]})
-	}
+	p.Kept = a.listKept()
 	for _, o := range a.outcomes {
-		p.Inherent = append(p.Inherent, o.inherent...)
+		if !o.node.isMadeUp() {
+			p.Inherent = append(p.Inherent, o.inherent...)
+		}
 	}
 	slices.Sort(p.Inherent)
-	p.Inherent, p.Notes = slices.Compact(p.Inherent), a.optionalReplacements()
+	p.Inherent = slices.Compact(p.Inherent)
+	p.Notes = slices.Concat(a.optionalReplacements(), a.describeUnproven(), a.findNewWarnings())
 	if names := namesOf(a.nodes, func(n *node) bool { return n.pasted }); names != "" {
 		p.Notes = append(p.Notes, "Patches of "+names+" already have documents that the old contract rejects. They were taken for the keys that they replace, "+
 			"so only `provision config diff` shows whether they have the running values.")
@@ -107,7 +108,7 @@ func (p *Plan) addRewritten(ctx context.Context, f *file) error {
 	case strings.TrimSpace(text) == "" && p.result.isDispensable(f):
 		change.Action = Remove
 	case strings.TrimSpace(text) == "" || f.Protected && len(kindsOf(text)) == 0 && input.Encrypted(f.stored):
-		text, f = "# `provision config migrate` has left nothing in this patch.\n", &file{Patch: machineconfig.Patch{Text: f.Text, Protected: f.Protected}}
+		text, f = "# `provision config migrate` has left nothing in this patch. Delete it together with any line that names it.\n", &file{Patch: machineconfig.Patch{Text: f.Text, Protected: f.Protected}}
 	}
 	return p.addFile(ctx, change, f, string(f.Text), text)
 }
@@ -122,9 +123,22 @@ func (a *attempt) isDispensable(f *file) bool {
 		return slices.ContainsFunc(n.slots, func(s *slot) bool {
 			stays := slices.ContainsFunc(s.files, func(other *file) bool { return strings.TrimSpace(a.textOf(other)) != "" }) ||
 				slices.ContainsFunc(slices.Collect(maps.Keys(a.added)), func(path string) bool { return filepath.Dir(path) == s.folder })
-			return slices.Contains(s.files, f) && (s.folder == "" || !stays && !strings.Contains(s.reference.Written, "{{"))
+			isOptional := s.folder != "" && strings.Contains(s.reference.Written, "{{")
+			return slices.Contains(s.files, f) && !stays && !isOptional && !a.isUnlisted(n, s)
 		})
 	})
+}
+
+// isUnlisted reports whether the migration leaves nothing in the patches of a reference, and removes it from the inventory.
+func (a *attempt) isUnlisted(n *node, s *slot) bool {
+	isEmptied := func(f *file) bool {
+		text, rewritten := a.texts[f]
+		return rewritten && text == "" && !machineconfig.GitIgnores(f.path())
+	}
+	hasOthers := slices.ContainsFunc(n.slots, func(other *slot) bool { // an empty list would inherit another one
+		return other.reference.Origin == s.reference.Origin && (other.folder != "" || slices.ContainsFunc(other.files, func(f *file) bool { return !isEmptied(f) }))
+	})
+	return s.folder == "" && len(s.files) == 1 && isEmptied(s.files[0]) && !strings.ContainsAny(s.reference.Written, "{*?[") && hasOthers
 }
 
 // addFile adds a patch that is protected like another file, which may be nil.
@@ -237,7 +251,7 @@ func (a *attempt) verify(ctx context.Context) error {
 	for _, n := range tree.Nodes {
 		written[n.ID()] = n
 	}
-	return a.forEach(ctx, a.nodes, func(i int, n *node) error {
+	return a.forEach(ctx, a.realNodes(), func(i int, n *node) error {
 		config, _, err := a.source.Read(written[n.ID()])
 		if err != nil || config.Digest() == a.outcomes[i].config.Digest() {
 			return err

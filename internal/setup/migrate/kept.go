@@ -1,0 +1,181 @@
+package migrate
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+
+	"github.com/talos-provision/provision/internal/config/canonical"
+	"github.com/talos-provision/provision/internal/config/legacy"
+	"github.com/talos-provision/provision/internal/config/patches"
+)
+
+// Kept is a section that stays in v1alpha1.
+type Kept struct {
+	Section string `json:"section"`
+	// Setting is the one that keeps it there.
+	Setting string `json:"setting,omitempty"`
+	Reason  string `json:"reason"`
+	// Remedy says what a move would change, and how to make it. It may have several lines, and YAML after an empty one.
+	Remedy string `json:"remedy,omitempty"`
+}
+
+// kept has the sections that stay, by their names.
+type kept map[string]Kept
+
+func sectionOf(kind string) string { return patches.SectionAt(kind, nil) }
+
+func (k kept) hasSection(section string) bool { return k[section].Section != "" }
+
+func (k kept) has(kind string) bool { return k.hasSection(sectionOf(kind)) }
+
+// add notes the first reason for a section.
+func (k kept) add(section, setting, reason string) {
+	if section != "" && !k.hasSection(section) {
+		k[section] = Kept{Section: section, Setting: setting, Reason: reason}
+	}
+}
+
+func (k kept) kinds() (kinds []string) {
+	for _, row := range patches.Table() {
+		if k.has(row.Kind) {
+			kinds = append(kinds, row.Kind)
+		}
+	}
+	if k.has(authenticationKind) {
+		kinds = append(kinds, authenticationKind)
+	}
+	return kinds
+}
+
+// leftKeys has the deprecated keys that a migration leaves in place without an obstacle, each with the reason.
+var leftKeys = map[string]string{
+	patches.Files:     "only containerd's customization and overwritten files in /etc have a document",
+	legacy.Interfaces: "Talos runs DHCP on each NIC that it does not mention, and stops that beside any link document",
+	"machine.disks":   "no document partitions and mounts a disk in the same way",
+}
+
+// listKept returns the sections that the migrated configs have in v1alpha1.
+func (a *attempt) listKept() []Kept {
+	all := maps.Clone(a.kept)
+	delete(all, legacy.Interfaces) // its obstacles only follow from the reason in leftKeys
+	for key, reason := range leftKeys {
+		isLeft := slices.ContainsFunc(a.outcomes, func(o outcome) bool {
+			list := legacyValue(o.config.Data(), key)
+			return list != nil && len(list.Content) > 0
+		})
+		if isLeft {
+			all.add(key, key, reason)
+		}
+	}
+	list := make([]Kept, 0, len(all))
+	for _, section := range slices.Sorted(maps.Keys(all)) {
+		list = append(list, a.explainKept(all[section]))
+	}
+	return list
+}
+
+// impliedSwitch is a key of v1alpha1 that is always true with the documents.
+type impliedSwitch struct{ key, fileName, consequence string }
+
+var impliedSwitches = []impliedSwitch{
+	{
+		"machine.install.grubUseUKICmdline", "grub",
+		"From its next upgrade, a node that boots with GRUB then takes its kernel arguments only from the schematic. With systemd-boot, nothing changes.",
+	},
+	{"machine.kubelet.disableManifestsDirectory", "static-pods", "The kubelet then ignores static pods in /etc/kubernetes/manifests."},
+	{"cluster.discovery.registries.kubernetes.disabled", "discovery", "Nodes then find each other only through the discovery service, if that is enabled."},
+}
+
+// substitutes say what takes the place of a setting that has no document.
+var substitutes = map[string]string{
+	"machine.kubelet.extraMounts":     "The kubelet sees a UserVolumeConfig in /var/mnt without a mount. The section can move once the data is there.",
+	"machine.install.extraKernelArgs": "The section can move once the arguments are in the inventory's schematic instead.",
+	"machine.install.extensions":      "The section can move once the extensions are in the inventory's schematic instead.",
+	"cluster.extraManifestHeaders":    "Write a KubeExternalManifestConfig with headers for each URL.",
+}
+
+// explainKept adds the remedy to a section, and a better reason if there is one.
+func (a *attempt) explainKept(k Kept) Kept {
+	k.Remedy = substitutes[k.Setting]
+	for _, s := range impliedSwitches {
+		if k.Setting != k.Section && strings.HasPrefix(s.key+".", k.Setting+".") {
+			k.Setting = s.key
+			k.Reason = "its document would set " + s.key + " to true"
+			k.Remedy = a.switchRemedy(s)
+		}
+	}
+	switch k.Setting {
+	case legacy.Interfaces:
+		k.Remedy = a.linksRemedy()
+	case oidcSetting:
+		k.Remedy = a.oidcRemedy()
+	}
+	return k
+}
+
+func (a *attempt) switchRemedy(s impliedSwitch) string {
+	path := strings.Split(s.key, ".")
+	var files []string
+	for _, f := range a.files {
+		if legacyValue(f.Filled, s.key) != nil {
+			files = append(files, f.name())
+		}
+	}
+	removal := ""
+	if len(files) > 0 {
+		removal = "remove the key from " + strings.Join(files, ", ") + ", "
+	}
+	return fmt.Sprintf("%s\nTo accept that, %ssave this %s, and migrate again:\n\n%s",
+		s.consequence, removal, a.suggestPatch(a.nodes, lastPrefix+s.fileName+".yaml"), encode(nest(path, scalar("true"))))
+}
+
+// maxExamples is how many patches get their link documents in one run. The next run shows the next ones.
+const maxExamples = 3
+
+func (a *attempt) linksRemedy() string {
+	const check = "If no other NIC needs DHCP, you can move it in a later commit. `provision config diff` then compares the links on the NICs of each node."
+	steps := []string{check}
+	if a.kept.hasSection(legacy.Interfaces) {
+		steps = append(steps, "For the links of the inventory, remove "+legacy.Interfaces+" from legacySections.")
+	}
+	files := slices.DeleteFunc(slices.Clone(a.files), func(f *file) bool { return legacyValue(f.Filled, legacy.Interfaces) == nil })
+	for i, f := range files {
+		if i == maxExamples {
+			steps = append(steps, fmt.Sprintf("Migrate again for the other %d, and move all patches of a node in one commit.", len(files)-i))
+			break
+		}
+		steps = append(steps, a.linkReplacement(f))
+	}
+	return a.hideSecrets(strings.Join(steps, "\n"))
+}
+
+func (a *attempt) linkReplacement(f *file) string {
+	list := nest(strings.Split(legacy.Interfaces, "."), legacyValue(f.Filled, legacy.Interfaces))
+	provider, err := configloader.NewFromBytes([]byte(encode(list)))
+	if err != nil || provider.RawV1Alpha1() == nil {
+		return "In " + f.name() + ", it has to be rewritten by hand."
+	}
+	roots, complete := canonical.LinkDocuments(provider.RawV1Alpha1().MachineConfig.MachineNetwork.NetworkInterfaces) //nolint:staticcheck // the legacy form
+	switch {
+	case !complete:
+		return "In " + f.name() + ", it has to be rewritten by hand."
+	case len(roots) == 0:
+		return "In " + f.name() + ", remove it."
+	}
+	documents := make([]string, 0, len(roots))
+	for _, root := range roots {
+		documents = append(documents, "---\n"+encode(root))
+	}
+	text, values := strings.Join(documents, ""), ""
+	switch {
+	case f.mayHaveSecrets():
+		text, values = outline([]byte(text), func(string) bool { return true }), ", with your values for each "+patches.Hidden
+	case f.Template:
+		values = ", which have the values of " + f.readers[0].label()
+	}
+	return fmt.Sprintf("In %s, replace it with these documents%s:\n\n%s", f.name(), values, text)
+}
