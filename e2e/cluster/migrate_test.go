@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 )
 
@@ -43,34 +41,20 @@ func wantSecretKept(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	}
 }
 
-// observeSettings returns what the nodes and Kubernetes have made of the patches.
-func observeSettings(l *taloslab.Lab, c *taloslab.Cluster) []string {
-	nodes := kubectl(l, c, `get nodes -o jsonpath='{range .items[*]}{.metadata.labels} {.spec.taints} {.status.capacity.pods}{end}'`)
-	flag := shell(l, fmt.Sprintf("talosctl --talosconfig %s -n %s get staticpods kube-apiserver -o yaml | grep event-ttl", c.Talosconfig, c.Nodes[0].Address))
-	observed := make([]string, 0, len(c.Nodes))
-	for _, n := range c.Nodes {
-		observed = append(observed, fmt.Sprintf("%s has the sysctl: %t, and has booted %d times", n.Name, hasSysctl(c, n), n.Boots()))
-	}
-	return append(observed, nodes, flag)
-}
-
 // migrateToDocuments follows docs/howto/migrate-to-documents.md.
 func migrateToDocuments(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
 	kubectl(l, c, "create secret generic before --from-literal word=kept")
 	token := kubectl(l, c, "create token default")
-	before := observeSettings(l, c)
 
 	enter(l, "provision config migrate --cluster prod --dry-run && provision config migrate --cluster prod --yes && provision inventory validate")
-	enter(l, applyConfigs+" && provision config diff --cluster prod && until provision cluster health prod; do sleep 2; done")
+	applyOnlyWhatIsAnnounced(t, l, c)
+	enter(l, "provision config diff --cluster prod")
 
 	for _, n := range c.Nodes {
 		if !bytes.Contains(n.Config(), []byte("kind: KubeletConfig")) {
 			t.Errorf("%s has not stored the documents", n.Name)
 		}
-	}
-	if diff := cmp.Diff(before, observeSettings(l, c)); diff != "" {
-		t.Errorf("the settings (-before +after):\n%s", diff)
 	}
 	if status := tokenStatus(l, c, token); status != "200" {
 		t.Errorf("a token from before gets %s", status)

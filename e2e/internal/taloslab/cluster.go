@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/internal/lab"
+	"github.com/talos-provision/provision/internal/config/patches"
 )
 
 // StartTimeout limits each step of starting a cluster, on a busy host.
@@ -34,6 +35,10 @@ type Spec struct {
 	Contract string
 	// Patch is a further config patch for all nodes, and ControlPlanePatch one for the control planes.
 	Patch, ControlPlanePatch string
+	// OwnCNI leaves the CNI's setting to the test's patches. The nodes still have the lab's bridge.
+	OwnCNI bool
+	// PatchFiles are further patches. Each is for the nodes that its folder names: all, controlplane or worker.
+	PatchFiles []patches.File
 }
 
 // Cluster is a cluster that has been Ready. It runs OldKubernetes.
@@ -155,18 +160,34 @@ func (c *Cluster) role(i int) string {
 
 // generate writes controlplane.yaml, worker.yaml and the talosconfig.
 func (c *Cluster) generate() {
-	patches := c.lab.Patches(c.Contract)
-	flags := c.patchFlag("--config-patch", "container", patches.Container) +
+	needed := c.lab.Patches(c.Contract)
+	if c.OwnCNI {
+		needed.CNI = ""
+	}
+	flags := c.patchFlag("--config-patch", "container", needed.Container) +
 		c.patchFlag("--config-patch", "test", c.Patch) +
-		c.patchFlag("--config-patch-control-plane", "controlplane", patches.ControlPlane) +
-		c.patchFlag("--config-patch-control-plane", "cni", patches.CNI) +
-		c.patchFlag("--config-patch-control-plane", "test-controlplane", c.ControlPlanePatch)
+		c.patchFlag("--config-patch-control-plane", "controlplane", needed.ControlPlane) +
+		c.patchFlag("--config-patch-control-plane", "cni", needed.CNI) +
+		c.patchFlag("--config-patch-control-plane", "test-controlplane", c.ControlPlanePatch) +
+		c.writePatchFiles()
 	endpoints := make([]string, 0, c.ControlPlanes)
 	for _, n := range c.Nodes[:c.ControlPlanes] {
 		endpoints = append(endpoints, n.Address.String())
 	}
 	c.Type(fmt.Sprintf("talosctl gen config %s https://%s:6443 --talos-version %s --kubernetes-version %s --install-disk %s --install-image %s%s && talosctl config endpoint %s",
 		c.Name, c.Endpoint, c.Contract, OldKubernetes, Disk, InstallerImage(c.lab.Talos), flags, strings.Join(endpoints, " ")), StartTimeout)
+}
+
+// writePatchFiles writes the spec's files into the cluster's folder, and returns the flags for them.
+func (c *Cluster) writePatchFiles() string {
+	flagOf := map[string]string{"all": "--config-patch", "controlplane": "--config-patch-control-plane", "worker": "--config-patch-worker"}
+	var flags strings.Builder
+	for _, file := range c.PatchFiles {
+		folder, name, _ := strings.Cut(file.Path, "/")
+		flag := c.patchFlag(flagOf[folder], folder+"-"+name, file.Text)
+		flags.WriteString(flag)
+	}
+	return flags.String()
 }
 
 // patchFlag writes a patch into the cluster's folder, and returns the flag for it. An empty patch has none.
