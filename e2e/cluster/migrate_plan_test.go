@@ -1,6 +1,8 @@
 package cluster_test
 
 import (
+	"bytes"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -76,7 +78,6 @@ func TestAMigrationChangesOnlyWhatItsPlanNames(t *testing.T) {
 	spec.PatchFiles = []patches.File{
 		{Path: "all/sysctl.yaml", Text: sysctlPatch},
 		{Path: "all/cri-part.yaml", Text: criPartPatch},
-		{Path: "all/etc-file.yaml", Text: etcFilePatch},
 		{Path: "controlplane/components.yaml", Text: componentsPatch},
 		{Path: "controlplane/manifests.yaml", Text: manifestsPatch},
 		{Path: "worker/link.yaml", Text: linkPatch},
@@ -96,6 +97,27 @@ func TestAMigrationChangesOnlyWhatItsPlanNames(t *testing.T) {
 		kubectl(l, c, "wait --for create configmap/downloaded")
 		migrateToDocuments(t, l, c)
 		wantProxyMetricsKept(t, l, c)
+	})
+}
+
+// The plan stages this move for a reboot, although Talos accepts it at once. This shows why.
+func TestAnOverwrittenFileOnlyMovesToItsDocumentWithAReboot(t *testing.T) {
+	slow(t)
+	t.Parallel()
+	spec := taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.PreviousContract, Patch: etcFilePatch}
+	runSteps(t, spec, func(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
+		t.Helper()
+		enter(l, "provision config migrate --cluster prod --yes")
+		worker := c.Nodes[1]
+		boots := worker.Boots()
+		enter(l, applyConfigs+" --node "+worker.Name)
+		content := shell(l, fmt.Sprintf("talosctl --talosconfig %s -n %s read /etc/nfsmount.conf", c.Talosconfig, worker.Address))
+		if !strings.Contains(content, "nfsvers=4.2") || !bytes.Contains(worker.Config(), []byte("EtcFileConfig")) || worker.Boots() != boots+1 {
+			t.Errorf("after %d reboots, the worker has %q", worker.Boots()-boots, content)
+		}
+		talosctl := fmt.Sprintf("talosctl --talosconfig %s -n %s ", c.Talosconfig, c.Nodes[0].Address)
+		enter(l, talosctl+"patch machineconfig -p '{apiVersion: v1alpha1, kind: EtcFileConfig, name: nfsmount.conf, contents: other}'")
+		enter(l, "until "+talosctl+"logs controller-runtime | grep 'nfsmount.conf.*resource busy'; do sleep 2; done")
 	})
 }
 

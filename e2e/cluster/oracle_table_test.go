@@ -40,8 +40,6 @@ var announcements = map[string][]pattern{
 		// The flag and the field both end in the static pod's command (k8s/control_plane_final.go).
 		selectLines(`ControllerManagerConfigs.kubernetes .*`,
 			`-.extraArgs.node-cidr-mask-size-ipv4\b.*`, `\+.extraArgs: map\[\]`, `[-+].nodeCIDRMaskSizeIPv4: \d+`),
-		// A task of the boot writes machine.files, without a resource (files/etc_file_config.go has the document).
-		selectLines(`EtcFile(Specs|Statuses).files nfsmount.conf`, `\+.*`),
 	},
 	// The header of cri.toml names its parts, and any change of the file restarts the service (cri/service.go).
 	"container runtime restarts": {

@@ -27,6 +27,8 @@ type Key struct {
 	Breaks string `json:"breaks,omitempty"`
 	// Needs is what a person must do first, such as "kubectl taint".
 	Needs string `json:"needs,omitempty"`
+	// Restarts is a remark such as "the container runtime restarts", if the path does not suggest it.
+	Restarts string `json:"restarts,omitempty"`
 	// Moved is set in the one key that stands for all settings that only move between v1alpha1 and the documents. It is their number.
 	Moved int `json:"moved,omitempty"`
 }
@@ -95,6 +97,9 @@ func Describe(keys []Key) []string {
 		}
 		if k.Needs != "" {
 			remarks = append(remarks, "needs "+k.Needs)
+		}
+		if k.Restarts != "" {
+			remarks = append(remarks, k.Restarts)
 		}
 		if k.Reboot {
 			remarks = append(remarks, "needs a reboot")
@@ -254,7 +259,7 @@ func appendDifferences(found []difference, d difference) []difference {
 
 // key describes a difference.
 func (d difference) key(wanted Config, v verdict) Key {
-	k := Key{Change: changed, Reboot: v.staged != nil, Effect: v.effect, Needs: v.needs}
+	k := Key{Change: changed, Reboot: v.staged != nil, Effect: v.effect, Needs: v.needs, Restarts: v.restarts}
 	k.Breaks = strings.Join(breakageNames(func(b *breakage) bool { return slices.Contains(v.breaks, b) }), ",")
 	if d.before == nil || !d.implied && canonical(d.before) == "" {
 		k.Change = added

@@ -43,6 +43,15 @@ func TestADifferenceNamesItsKeysAndWhetherItNeedsAReboot(t *testing.T) {
 	for _, tt := range []struct{ contract, before, after, want string }{
 		{"v1.13", "", sysctl("vm.a", "hunter2"), "machine.sysctls.vm.a added"},
 		{"v1.13", sysctl("a", "1"), sysctl("a", "2"), "machine.sysctls.a changed"},
+		{
+			"v1.14", "machine: {files: [{path: /etc/cri/conf.d/20-customization.part, op: create, content: a}]}", document + "CRICustomizationConfig\nname: b\ncontent: a",
+			"CRICustomizationConfig.(fragment names) changed (the container runtime restarts); 1 setting moves unchanged",
+		},
+		{
+			"v1.14", "machine: {files: [{path: /etc/a, op: overwrite, content: b}]}", document + "EtcFileConfig\nname: a\ncontents: b",
+			"machine.files removed (needs a reboot); EtcFileConfig[a] added (needs a reboot)",
+		},
+		{"v1.14", "", document + "EtcFileConfig\nname: a\ncontents: b", "EtcFileConfig[a] added"},
 		{"v1.13", aFile, "", "machine.files removed (needs a reboot)"},
 		{"v1.13", "", "cluster: {inlineManifests: [{name: a, contents: hunter2}], etcd: {extraArgs: {a: b}}}", "cluster.etcd.extraArgs.a added (needs a reboot); cluster.inlineManifests added (applied with the manifests)"},
 		{"v1.13", modules("{name: a}"), modules("{name: a}, {name: b}"), "machine.kernel.modules changed"},

@@ -30,6 +30,8 @@ type rule struct {
 	quick bool
 	// needs is what a person must do first.
 	needs string
+	// restarts says what restarts, if the keys do not suggest it.
+	restarts string
 	// breaks makes it a row that adds to the others, because a breaking key may need a reboot too.
 	breaks *breakage
 	// source has the files of Talos that read the keys: below sourceFolder, or from its root if they begin with a slash.
@@ -87,9 +89,10 @@ type side struct {
 
 // verdict is what the table says about a difference.
 type verdict struct {
-	effect Effect
-	breaks []*breakage
-	needs  string
+	effect   Effect
+	breaks   []*breakage
+	needs    string
+	restarts string
 	// observers are those of all rows that decide, and slow is true if one of these rows is not quick.
 	observers []Observer
 	slow      bool
@@ -143,7 +146,7 @@ func (c comparison) verdictOfWritten(d difference) (v verdict) {
 }
 
 func (v *verdict) add(r rule, p place) {
-	other := verdict{effect: r.effect, needs: r.needs, observers: []Observer{r.observer}, slow: !r.quick}
+	other := verdict{effect: r.effect, needs: r.needs, restarts: r.restarts, observers: []Observer{r.observer}, slow: !r.quick}
 	if r.unverified {
 		other.observers = append(other.observers, NotVerified)
 	}
@@ -162,6 +165,7 @@ func (v *verdict) with(other verdict) *verdict {
 	if slices.Index(byWeight, other.effect) > slices.Index(byWeight, v.effect) {
 		both.effect = other.effect
 	}
+	both.restarts = cmp.Or(v.restarts, other.restarts)
 	both.staged, both.observers = cmp.Or(other.staged, v.staged), slices.Compact(slices.Sorted(slices.Values(slices.Concat(v.observers, other.observers))))
 	return &both
 }

@@ -65,6 +65,9 @@ func writeRules(page *strings.Builder, belongs func(rule) bool) {
 			}
 			links = append(links, fmt.Sprintf("[%s](https://github.com/siderolabs/talos/blob/v1.14.1%s)", path.Base(file), file))
 		}
+		if r.restarts != "" {
+			r.note = "On a change, " + r.restarts + "."
+		}
 		cells := []string{"`" + strings.ReplaceAll(r.keys, " ", "`, `") + "`", cmp.Or(r.when, &condition{}).text, r.note, strings.Join(links, ", ")}
 		if r.breaks == nil {
 			cells = slices.Insert(cells, 2, string(r.observer), map[bool]string{true: "yes"}[r.quick])

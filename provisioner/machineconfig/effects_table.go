@@ -42,7 +42,7 @@ var machineRules = []rule{
 		source: "cri/seccomp_profile.go", note: "A running container keeps its filter.",
 	},
 	{keys: "machine.seccompProfiles", effect: EffectNow, observer: NotVerified, quick: true, source: "cri/seccomp_profile.go"},
-	{keys: "CRICustomizationConfig", effect: EffectNow, observer: ObserveServices, source: "cri/service.go", note: "The container runtime restarts."},
+	{keys: "CRICustomizationConfig", effect: EffectNow, observer: ObserveServices, source: "cri/service.go", restarts: "the container runtime restarts"},
 	{
 		keys:   "CRIBaseRuntimeSpecConfig",
 		effect: EffectPods, observer: ObserveServices,
@@ -210,7 +210,7 @@ var kubernetesRules = []rule{
 	},
 	{
 		keys:   "KubeAggregatorCAConfig KubeServiceAccountConfig KubeEtcdEncryptionConfig",
-		effect: EffectNow, observer: ObserveStaticPods, source: "secrets/root.go",
+		effect: EffectNow, observer: ObserveStaticPods, source: "secrets/root.go", restarts: "the API server, controller manager and scheduler restart",
 	},
 	{keys: "KubeClusterConfig.clusterName", effect: EffectNow, observer: NotVerified, source: "secrets/root.go"},
 	{

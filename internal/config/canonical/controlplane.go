@@ -20,6 +20,7 @@ const (
 	mountsTrustedRoots     = "(CA roots volume)"
 	usesConfigFile         = "(config file)"
 	fragmentNames          = "(fragment names)"
+	givenAsFile            = "(given as a file)"
 	// anonymousEverywhere says what follows from other keys, or from their absence.
 	anonymousEverywhere = "(anonymous access to every path)"
 )
@@ -174,7 +175,7 @@ func (b *builder) serviceAccount() {
 func (b *builder) etcdEncryption() {
 	const kind = "KubeEtcdEncryptionConfig"
 	if e := b.cfg.K8sEtcdEncryptionConfig(); e != nil {
-		b.add(kind, "", "config", joinProviders(withoutType(e.EtcdEncryptionConfig())))
+		b.add(kind, "", "config", joinProviders(withoutType(e.EtcdEncryptionConfig())), givenAsFile, true) // another field of the root secrets, so Talos issues new certificates
 		return
 	}
 	var providers []*yaml.Node

@@ -74,7 +74,7 @@ func appendChanges(changes []Change, c Change) []Change {
 	descends := func(n *yaml.Node) bool { return isMapping(n) || n == nil && len(c.Path) > 0 }
 	keys := keysOf(c.Before, c.After)
 	if !descends(c.Before) || !descends(c.After) || len(keys) == 0 {
-		c.Inherent = len(c.Path) == 1 && slices.Contains([]string{usesAuthenticationFile, mountsTrustedRoots, usesConfigFile, fragmentNames, anonymousEverywhere}, c.Path[0])
+		c.Inherent = len(c.Path) == 1 && slices.Contains([]string{usesAuthenticationFile, mountsTrustedRoots, usesConfigFile, fragmentNames, givenAsFile, anonymousEverywhere}, c.Path[0])
 		return append(changes, c)
 	}
 	for _, key := range keys {

@@ -61,6 +61,7 @@ var consequences = map[string]string{
 	"KubeAPIServerConfig.(authentication config file)": "the API server gets --authentication-config in place of --anonymous-auth",
 	"KubeProxyConfig.(config file)":                    "kube-proxy reads a ConfigMap in place of flags, and its pods restart",
 	"CRICustomizationConfig.(fragment names)":          "the container runtime restarts, because its config fragment gets another name",
+	"KubeEtcdEncryptionConfig.(given as a file)":       "the API server, controller manager and scheduler restart with new certificates",
 	etcFileMount:      "each node that overwrites a file in /etc reboots, because the old file is a mount point until then",
 	jwtAuthenticators: "the jwt authenticators of your KubeAuthenticationConfig take effect, in place of any oidc- flags",
 }
