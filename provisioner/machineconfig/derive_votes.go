@@ -74,7 +74,17 @@ func (all *votes) elects(v vote) bool {
 			return false
 		}
 	}
-	return total > 1 || !v.mayNameMachine(all.nodes == 1)
+	return total > 1 || !v.mayNameMachine(all.nodes == 1) && !all.variesWithinARole(v)
+}
+
+// variesWithinARole reports whether nodes of one role differ in the key of a vote, as in a rack label. The value of a node
+// that is alone in its role is then its own too.
+func (all *votes) variesWithinARole(v vote) bool {
+	key := keyName(v.edits[0].id(), v.edits[0].path)
+	return !v.network && slices.ContainsFunc(all.order, func(other vote) bool {
+		role := other.node.MachineType()
+		return keyName(other.edits[0].id(), other.edits[0].path) == key && all.having[other.signature][role] < all.setting[[2]string{key, role}]
+	})
 }
 
 var (

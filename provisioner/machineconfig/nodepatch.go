@@ -20,6 +20,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	effective "github.com/talos-provision/provision/internal/config/canonical"
+	"github.com/talos-provision/provision/internal/config/legacy"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -83,11 +84,11 @@ func generatePatch(n inventory.Node, base Config, version string) (string, error
 		err = p.device(w)
 	case slices.Contains(n.LegacySections, inventory.LegacyInterfaces):
 		p.hostname(n.Name, contract)
-		p.serverDocuments(w)
+		p.serverDocuments(n, w)
 		err = p.device(w)
 	default:
 		p.hostname(n.Name, contract)
-		p.serverDocuments(w)
+		p.serverDocuments(n, w)
 		err = p.linkDocuments(w)
 	}
 	if err := errors.Join(err, p.installDisk(n, base, contract)); err != nil {
@@ -134,7 +135,11 @@ func (p *generatedPatch) servers(w inventory.Network) {
 }
 
 // serverDocuments sets the DNS and time servers since Talos 1.14.
-func (p *generatedPatch) serverDocuments(w inventory.Network) {
+func (p *generatedPatch) serverDocuments(n inventory.Node, w inventory.Network) {
+	if slices.Contains(n.LegacySections, legacy.Resolver) {
+		p.servers(inventory.Network{DNS: w.DNS})
+		w = inventory.Network{NTP: w.NTP}
+	}
 	resolver := network.NewResolverConfigV1Alpha1()
 	for _, server := range w.DNS {
 		if server.IsValid() {

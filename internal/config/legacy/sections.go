@@ -5,6 +5,7 @@ package legacy
 // The sections that are generated from values of the node.
 const (
 	Interfaces = "machine.network.interfaces"
+	Resolver   = "machine.network.nameservers"
 	Install    = "machine.install"
 )
 
@@ -19,6 +20,7 @@ func Sections() []Section {
 	return []Section{
 		{Interfaces, []string{"LinkConfig"}},
 		{Install, []string{"UnattendedInstallConfig"}},
+		{Resolver, []string{"ResolverConfig"}}, // with the search domains and hostDNS
 		{"machine.kubelet", []string{"KubeletConfig", "KubeCredentialProviderConfig"}},
 		{"machine.nodeLabels", []string{"KubeNodeConfig"}},
 		{"machine.features.kubePrism", []string{"KubePrismConfig"}},

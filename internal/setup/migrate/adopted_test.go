@@ -148,3 +148,16 @@ func TestAnAdoptedClusterThatWasHalfMovedByHandMovesTheRest(t *testing.T) {
 		})
 	}
 }
+
+func TestTheOnlyNodeOfARoleDoesNotPassOnAValueThatDiffersByNode(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "v1.13", files{"c/all/a.yaml.tmpl": "machine: {nodeLabels: {rack: 'r{{ .serial }}'}}"})
+	s = s.adopt(s.configs())
+	s.migrate()
+	s.write(files{"nodes/k8s/w2.yaml": "serial: S4\nlabels: {role: worker}\n"})
+	for id, want := range map[string]string{"k8s/w1": "rS3", "k8s/w2": ""} {
+		if got := providerOf(s.configs()[id]).K8sNodeConfig().Labels()["rack"]; got != want {
+			t.Errorf("%s is in the rack %q, want %q", id, got, want)
+		}
+	}
+}

@@ -128,11 +128,26 @@ func (a *attempt) rewrite() error {
 	}
 	first := slices.ContainsFunc(split, func(f *file) bool { return a.sharesKind(results[f].ControlPlane, split) })
 	for _, f := range split {
-		if err := a.placeControlPlane(f, results[f].ControlPlane, first); err != nil {
-			return err
+		if !a.placeControlPlane(f, results[f].ControlPlane, first) {
+			return a.rewriteWithout(f, results[f].ControlPlane)
 		}
 	}
 	return nil
+}
+
+// rewriteWithout keeps the sections of some documents that have no directory, and begins again.
+func (a *attempt) rewriteWithout(f *file, documents string) error {
+	reason := f.name() + " sets it for workers, which must not get its document, and for control planes that have no directory to themselves: " +
+		"put it into a file that no worker reads"
+	staying := len(a.kept)
+	for _, kind := range kindsOf(documents) {
+		a.kept.add(sectionOf(kind), kind, reason)
+	}
+	if len(a.kept) == staying {
+		return refuse("%s cannot be written: %s", strings.Join(kindsOf(documents), ", "), reason)
+	}
+	clear(a.added)
+	return a.rewrite()
 }
 
 var kindLine = regexp.MustCompile(`(?m)^kind: \w+$`)
@@ -168,7 +183,11 @@ func (a *attempt) migrateFiles() (map[*file]patches.Migrated, error) {
 func (a *attempt) keepStuck(f *file, result patches.Migrated) {
 	for _, kind := range slices.Sorted(maps.Keys(result.Stuck)) {
 		key := result.Stuck[kind]
-		a.kept.add(sectionOf(kind), key, fmt.Sprintf("%s in %s cannot be moved to a document", key, f.name()))
+		reason := fmt.Sprintf("%s in %s cannot be moved to a document", key, f.name())
+		if f.Template && slices.ContainsFunc(patches.Table(), func(row patches.Conflict) bool { return row.Key == key }) {
+			reason += " while one action prints it as a whole: write its keys out, and its lists with range"
+		}
+		a.kept.add(sectionOf(kind), key, reason)
 	}
 }
 

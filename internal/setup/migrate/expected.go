@@ -1,11 +1,15 @@
 package migrate
 
 import (
+	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/config/patches"
@@ -63,4 +67,28 @@ func (o *outcome) expectAuthenticationFile() {
 	}
 	o.expected = o.expected.With(canonical.Place{Kind: authenticationKind, Path: []string{"configuration", "jwt"}}, list)
 	o.inherent = append(o.inherent, jwtAuthenticators)
+}
+
+// mergedKeys are those that v1alpha1 merges across patches, whereas their documents take the last value.
+var mergedKeys = []string{"machine.network.searchDomains", "machine.baseRuntimeSpecOverrides", "machine.install.diskSelector"}
+
+// describeLostMerges names each such key that two patches of a node may set. The comparison cannot cover every branch of a
+// template, or every combination of layers.
+func (a *attempt) describeLostMerges() (notes []string) {
+	for _, key := range mergedKeys {
+		path := strings.Split(key, ".")
+		if a.kept.hasSection(patches.SectionAt(canonical.Legacy, path)) {
+			continue
+		}
+		setsKey := regexp.MustCompile(`(?ms)^machine:(?:[^\n]|\n[^-])*\b` + path[len(path)-1] + ":")
+		setting := slices.DeleteFunc(slices.Clone(a.files), func(f *file) bool { return !setsKey.Match(f.Text) })
+		isForOneNode := func(f *file) bool { return strings.Contains(f.Reference.Written, ".name") }
+		if len(setting) < 2 || !slices.ContainsFunc(setting, func(f *file) bool { return !isForOneNode(f) }) {
+			continue
+		}
+		notes = append(notes, fmt.Sprintf("%s, such as %s and %s, set %s. Talos merged their values, but with its document the last patch wins. "+
+			"Your nodes keep their values. For a node with other labels or data, that patch must repeat the earlier ones.",
+			english.Plural(len(setting), "patch", "patches"), setting[0].name(), setting[1].name(), key))
+	}
+	return notes
 }

@@ -6,9 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
-
-	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/config/legacy"
 	"github.com/talos-provision/provision/internal/config/patches"
 )
@@ -100,7 +97,11 @@ var substitutes = map[string]string{
 
 // explainKept adds the remedy to a section, and a better reason if there is one.
 func (a *attempt) explainKept(k Kept) Kept {
-	k.Remedy = substitutes[k.Setting]
+	for setting, remedy := range substitutes {
+		if strings.HasPrefix(k.Setting, setting) {
+			k.Remedy = remedy
+		}
+	}
 	for _, s := range impliedSwitches {
 		if k.Setting != k.Section && strings.HasPrefix(s.key+".", k.Setting+".") {
 			k.Setting = s.key
@@ -131,51 +132,4 @@ func (a *attempt) switchRemedy(s impliedSwitch) string {
 	}
 	return fmt.Sprintf("%s\nTo accept that, %ssave this %s, and migrate again:\n\n%s",
 		s.consequence, removal, a.suggestPatch(a.nodes, lastPrefix+s.fileName+".yaml"), encode(nest(path, scalar("true"))))
-}
-
-// maxExamples is how many patches get their link documents in one run. The next run shows the next ones.
-const maxExamples = 3
-
-func (a *attempt) linksRemedy() string {
-	const check = "If no other NIC needs DHCP, you can move it in a later commit. `provision config diff` then compares the links on the NICs of each node."
-	steps := []string{check}
-	if a.kept.hasSection(legacy.Interfaces) {
-		steps = append(steps, "For the links of the inventory, remove "+legacy.Interfaces+" from legacySections.")
-	}
-	files := slices.DeleteFunc(slices.Clone(a.files), func(f *file) bool { return legacyValue(f.Filled, legacy.Interfaces) == nil })
-	for i, f := range files {
-		if i == maxExamples {
-			steps = append(steps, fmt.Sprintf("Migrate again for the other %d, and move all patches of a node in one commit.", len(files)-i))
-			break
-		}
-		steps = append(steps, a.linkReplacement(f))
-	}
-	return a.hideSecrets(strings.Join(steps, "\n"))
-}
-
-func (a *attempt) linkReplacement(f *file) string {
-	list := nest(strings.Split(legacy.Interfaces, "."), legacyValue(f.Filled, legacy.Interfaces))
-	provider, err := configloader.NewFromBytes([]byte(encode(list)))
-	if err != nil || provider.RawV1Alpha1() == nil {
-		return "In " + f.name() + ", it has to be rewritten by hand."
-	}
-	roots, complete := canonical.LinkDocuments(provider.RawV1Alpha1().MachineConfig.MachineNetwork.NetworkInterfaces) //nolint:staticcheck // the legacy form
-	switch {
-	case !complete:
-		return "In " + f.name() + ", it has to be rewritten by hand."
-	case len(roots) == 0:
-		return "In " + f.name() + ", remove it."
-	}
-	documents := make([]string, 0, len(roots))
-	for _, root := range roots {
-		documents = append(documents, "---\n"+encode(root))
-	}
-	text, values := strings.Join(documents, ""), ""
-	switch {
-	case f.mayHaveSecrets():
-		text, values = outline([]byte(text), func(string) bool { return true }), ", with your values for each "+patches.Hidden
-	case f.Template:
-		values = ", which have the values of " + f.readers[0].label()
-	}
-	return fmt.Sprintf("In %s, replace it with these documents%s:\n\n%s", f.name(), values, text)
 }

@@ -109,8 +109,8 @@ func (a *attempt) add(path, heading, text string, from *file) {
 }
 
 // placeControlPlane gives the control planes that read a file its documents for them. The new file has the same name, unless
-// it must precede others.
-func (a *attempt) placeControlPlane(f *file, text string, first bool) error {
+// it must precede others. It reports whether they have directories for that.
+func (a *attempt) placeControlPlane(f *file, text string, first bool) bool {
 	readers := slices.DeleteFunc(slices.Clone(f.readers), (*node).isWorker)
 	folders, ok := a.cover(readers, func(n *node, i int, s *slot) bool {
 		return !s.anyRole && (s.added || i > slices.IndexFunc(n.slots, func(s *slot) bool { return slices.Contains(s.files, f) }))
@@ -119,8 +119,7 @@ func (a *attempt) placeControlPlane(f *file, text string, first bool) error {
 		folders, ok = a.cover(readers, func(_ *node, _ int, s *slot) bool { return !s.anyRole })
 	}
 	if !ok {
-		return refuse("%s has settings that only control planes may get as documents, and there is no directory of patches for only %s: "+
-			"move those settings into a file that no worker reads", shown(f.path()), namesOf(readers, func(*node) bool { return true }))
+		return false
 	}
 	for _, folder := range folders {
 		path := filepath.Join(folder, filepath.Base(f.path()))
@@ -130,7 +129,7 @@ func (a *attempt) placeControlPlane(f *file, text string, first bool) error {
 		}
 		a.add(path, "", text, f)
 	}
-	return nil
+	return true
 }
 
 func (a *attempt) isTaken(path string) bool {

@@ -195,7 +195,7 @@ func (c *cluster) makeUpForEmptyDirectories(like *node) (found []*node) {
 func (c *cluster) describeUnproven() (notes []string) {
 	for _, path := range slices.Sorted(maps.Keys(c.unproven)) {
 		if !c.isRead(path) {
-			notes = append(notes, fmt.Sprintf("%s was not migrated. No node reads it, and %s.", shown(path), c.unproven[path]))
+			notes = append(notes, fmt.Sprintf("%s was not migrated. No node reads it, and %s. When you add such a node, validation prints the documents for it.", shown(path), c.unproven[path]))
 		}
 	}
 	return notes

@@ -53,7 +53,12 @@ func TestOnlyTheSectionWithAnObstacleStays(t *testing.T) {
 		"a deleted audit policy":         {files: files{"c/controlplane/a.yaml": "# noisy\ncluster: {apiServer: {auditPolicy: {$patch: delete}}}"}},
 		"a flag that kube-proxy ignores": {files{"c/all/a.yaml": maxPods + "cluster: {proxy: {extraArgs: {oom-score-adj: '1'}}}"}, "cluster.proxy"},
 		"a flag that Talos rejects":      {files{"c/all/a.yaml": maxPods + "cluster: {apiServer: {extraArgs: {authorization-mode: RBAC}}}"}, "cluster.apiServer"},
-		"a mirror that is no URL":        {files{"c/all/a.yaml": maxPods + "  registries: {mirrors: {a.example: {endpoints: ['10.0.0.1:5000']}}}"}, "machine.registries.mirrors"},
+		"name servers from one action":   {files{defaults: folders + "dns0: 10.0.0.1\n", "c/all/a.yaml.tmpl": "machine:\n  network:\n    nameservers: {{ toJson (list \"10.0.0.2\") }}\n"}, "machine.network.nameservers"},
+		"a file for some of each role": {files{
+			defaults:    "labels: {hw: a}\nconfigPatches: ['../../c/all/', '../../c/{{ .labels.role }}/', '../../hw/{{ .labels.hw }}.yaml']\n",
+			"hw/a.yaml": noProxy, "hw/b.yaml": maxPods,
+		}, "cluster.proxy"},
+		"a mirror that is no URL": {files{"c/all/a.yaml": maxPods + "  registries: {mirrors: {a.example: {endpoints: ['10.0.0.1:5000']}}}"}, "machine.registries.mirrors"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -236,5 +241,25 @@ func TestAnUnreadPatchThatCannotBeRenderedIsNamed(t *testing.T) {
 	s := newSite(t, "v1.13", files{name: text})
 	if plan := s.migrate(); len(plan.Notes) != 1 || !strings.Contains(plan.Notes[0], name) || s.files()[name] != text {
 		t.Errorf("the notes are %q", plan.Notes)
+	}
+}
+
+func TestAListThatIsNoLongerMergedIsNamed(t *testing.T) {
+	t.Parallel()
+	plan := newSite(t, "v1.13", files{
+		"c/all/a.yaml":      "machine: {network: {searchDomains: [a.example]}}",
+		"c/all/b.yaml.tmpl": "{{ if hasKey .data \"edge\" }}\nmachine:\n  network:\n    searchDomains: [b.example]\n{{ end }}\n",
+	}).migrate()
+	if len(plan.Notes) != 1 || !strings.Contains(plan.Notes[0], "b.yaml.tmpl") {
+		t.Errorf("the notes are %q", plan.Notes)
+	}
+}
+
+func TestTheLinkDocumentsForATemplateHaveNoAddressOfOneNode(t *testing.T) {
+	t.Parallel()
+	const patch = "machine:\n  network:\n    interfaces:\n      - interface: eno2\n        addresses: ['10.9.0.{{ len .name }}/24']\n"
+	remedy := newSite(t, "v1.13", files{"c/all/a.yaml.tmpl": patch}).migrate().Kept[0].Remedy
+	if strings.Contains(remedy, "10.9.0") || !strings.Contains(remedy, "name: eno2") {
+		t.Error(remedy)
 	}
 }

@@ -90,7 +90,7 @@ func (p *Plan) describe() {
 	}
 	slices.Sort(p.Inherent)
 	p.Inherent = slices.Compact(p.Inherent)
-	p.Notes = slices.Concat(a.optionalReplacements(), a.describeUnproven(), a.findNewWarnings())
+	p.Notes = slices.Concat(a.optionalReplacements(), a.describeUnproven(), a.describeLostMerges(), a.findNewWarnings())
 	if names := namesOf(a.nodes, func(n *node) bool { return n.pasted }); names != "" {
 		p.Notes = append(p.Notes, "Patches of "+names+" already have documents that the old contract rejects. They were taken for the keys that they replace, "+
 			"so only `provision config diff` shows whether they have the running values.")
