@@ -62,63 +62,31 @@ markdown_extensions:
 nav:
 - Start:
   - index.md
-  - Quickstart: quickstart.md
-  - Bare metal basics: basics.md
-  - The first rack: first-rack.md
-  - Manage a cluster from git: managed-from-git.md
-  - Concepts: concepts.md
-  - Comparison: comparison.md
+  - quickstart.md
+  - basics.md
+  - concepts.md
+  - unproven.md
+  - install.md
+  - first-rack.md
+  - Tutorial: managed-from-git.md
 - Set up:
-  - Install provision: install.md
-  - Upgrading provision: upgrading.md
-  - Inventory: inventory.md
-  - Discover machines: discover.md
-  - Network setup: network.md
-  - BMCs: bmc.md
-  - Boot files and images: assets.md
-  - Migration: migration.md
-- Run:
-  - Clusters: clusters.md
-  - Machine configs: configs.md
-  - Bootstrap steps: bootstrap.md
-  - Upgrades: upgrades.md
-  - Running as a service: operations.md
-  - Health: health.md
-  - etcd backups: backups.md
-  - The dashboard: dashboard.md
-  - GitOps: gitops.md
-  - Metrics and alerts: metrics.md
-  - Webhooks: webhooks.md
-  - Troubleshooting: troubleshooting.md
-- How-to guides:
-  - howto/index.md
-  - Add a node: howto/add-a-node.md
-  - Rename a node or a cluster: howto/rename-a-node.md
-  - Reinstall a node: howto/reinstall-a-node.md
-  - Replace a disk: howto/replace-a-disk.md
-  - Hold or remove a node: howto/take-a-node-out.md
-  - Wipe data disks: howto/wipe-data-disks.md
-  - Replace a mainboard: howto/replace-a-mainboard.md
-  - Replace a dead server: howto/replace-a-dead-server.md
-  - Encrypt the secrets: howto/encrypt-secrets.md
-  - Rotate secrets after a leak: howto/rotate-secrets.md
-  - Add a system extension: howto/add-a-system-extension.md
-  - Node labels, taints and pods on control planes: howto/labels-and-taints.md
-  - Use talosctl and renew the talosconfig: howto/use-talosctl.md
-  - Move a cluster to another subnet: howto/move-to-another-subnet.md
-  - One VLAN per cluster: howto/vlan-per-cluster.md
-  - Work in a team: howto/work-in-a-team.md
-  - Air-gapped installation: howto/air-gapped.md
-  - Power without a BMC: howto/power-without-a-bmc.md
-  - Secure Boot: howto/secure-boot.md
-  - Rotate BMC passwords: howto/rotate-bmc-passwords.md
-  - Upgrade Talos: howto/upgrade-talos.md
-  - Migrate to Talos 1.14 documents: howto/migrate-to-documents.md
-  - Recover from a failed rollout: howto/recover-a-failed-rollout.md
-  - Update versions with Renovate: howto/renovate.md
-  - Restore etcd: howto/restore-etcd.md
-  - Move the controller: howto/restore-the-controller.md
-  - Two controllers: howto/two-controllers.md
+  - inventory.md
+  - network.md
+  - bmc.md
+  - without-a-bmc.md
+  - bootstrap.md
+  - migration.md
+- Change:
+  - configs.md
+  - upgrades.md
+  - nodes.md
+  - secrets.md
+- Operate:
+  - operations.md
+  - health.md
+  - gitops.md
+  - backups.md
+  - troubleshooting.md
 - Reference:
   - Commands:
     - reference/cli/index.md
@@ -129,26 +97,48 @@ nav:
     - Machines: reference/cli/machines.md
     - The service: reference/cli/service.md
     - Other: reference/cli/program.md
-  - provision.yaml: configuration.md
-  - provision.yaml keys: reference/configuration.md
-  - Events, states, causes: reference/events.md
-  - Rollout reasons and verdicts: reference/rollouts.md
-  - Effects of config changes: reference/effects.md
-  - Patches: reference/patches.md
-  - Power drivers: reference/power-drivers.md
-  - Console messages: reference/console-messages.md
-  - Doctor checks: reference/doctor.md
-  - Metrics: reference/metrics.md
-  - Alerts: reference/alerts.md
-  - State transitions: reference/moves.md
-  - Admin API: reference/api.md
-  - Inventory fields and rules: reference/inventory.md
-  - Template functions: reference/templates.md
-  - BMC vendors and errors: reference/bmc.md
-  - Limits: limits.md
-- Background:
-  - Architecture: architecture.md
-  - Security: security.md
-  - Performance: performance.md
-  - What is not proven: unproven.md
+  - Files:
+    - reference/configuration.md
+    - reference/inventory.md
+    - reference/inventory-format.md
+    - reference/machine-configs.md
+    - reference/patches.md
+    - reference/templates.md
+    - reference/effects.md
+    - reference/limits.md
+  - Jobs:
+    - reference/safety.md
+    - reference/installation.md
+    - reference/rollout-rules.md
+    - reference/node-lifecycle.md
+    - reference/backups.md
+    - reference/secrets.md
+    - reference/adoption.md
+  - Hardware:
+    - reference/boot.md
+    - reference/bmc-behaviour.md
+    - reference/bmc.md
+    - reference/power-drivers.md
+  - Daemon:
+    - reference/daemon.md
+    - reference/deployment.md
+    - reference/pipelines.md
+    - reference/monitoring.md
+    - reference/metrics.md
+    - reference/alerts.md
+    - reference/webhooks.md
+    - reference/api.md
+  - Codes and messages:
+    - reference/events.md
+    - reference/rollouts.md
+    - reference/moves.md
+    - reference/doctor.md
+    - reference/console-messages.md
+  - reference/security.md
+  - reference/upgrading.md
+  - reference/comparison.md
+- Contributing:
+  - contributing/architecture.md
+  - contributing/coverage.md
+  - contributing/performance.md
 - Source code: https://github.com/talos-provision/provision

@@ -98,7 +98,7 @@ func wants(t *testing.T, r result, status int, texts ...string) {
 	}
 }
 
-// The test follows the steps of docs/assets.md.
+// The test follows the steps of docs/reference/boot.md.
 func TestAssetsFromTheFactoryToAnAirGappedSite(t *testing.T) {
 	t.Parallel()
 	factory := newImageFactory(t)

@@ -88,7 +88,7 @@ func TestTheCommandsOfTheBMCPageRun(t *testing.T) {
 	here := strings.NewReplacer(
 		"https://10.99.0.11", f.Machines()[0].BMC().URL(),
 		"--password-env BMC_PASSWORD", "--password-file "+filepath.Join(dir, "bmc-password"),
-		"trace.json", filepath.Join(dir, "trace.json"), "'", "",
+		"k8s-prod", "demo", "trace.json", filepath.Join(dir, "trace.json"), "'", "",
 	)
 	commands := 0
 	for _, block := range blocks(readText(t, bmcPage), "sh") {

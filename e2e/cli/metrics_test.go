@@ -218,10 +218,10 @@ func TestAScrapeOfTheDaemonAfterARun(t *testing.T) {
 			}
 		}
 		if ours > mostSeries {
-			t.Errorf("%d series, docs/metrics.md promises fewer than %d", ours, mostSeries)
+			t.Errorf("%d series, docs/reference/monitoring.md promises fewer than %d", ours, mostSeries)
 		}
 		if !strings.Contains(textOf(t, metricsDocs), fmt.Sprintf("fewer than %d", mostSeries)) {
-			t.Errorf("docs/metrics.md does not say that there are fewer than %d series", mostSeries)
+			t.Errorf("docs/reference/monitoring.md does not say that there are fewer than %d series", mostSeries)
 		}
 		t.Logf("%d series", ours)
 	})
@@ -358,13 +358,13 @@ func checkAdminPlane(t *testing.T, s remoteSite, boot string) {
 const mostSeries = 700
 
 const (
-	metricsDocs      = "../../docs/metrics.md"
+	metricsDocs      = "../../docs/reference/monitoring.md"
 	metricsReference = "../../docs/reference/metrics.md"
 	metricsHead      = `# Metrics
 
 <!-- Made from a scrape: UPDATE=1 go test ./e2e/cli -run ScrapeOfTheDaemon -->
 
-The daemon has these metrics, beside the standard ones of Go and of the process. [Metrics and alerts](../metrics.md) says how
+The daemon has these metrics, beside the standard ones of Go and of the process. [Metrics and alerts](../reference/monitoring.md#metrics) says how
 to scrape them.
 
 | metric | type | labels | what it tells |

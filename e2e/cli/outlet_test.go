@@ -22,7 +22,7 @@ const community = "c0mmunity-of-the-test"
 // fromPowerGuide returns the block of the guide that has a text, with the test's values in place of the guide's.
 func fromPowerGuide(t *testing.T, has string, pairs ...string) string {
 	t.Helper()
-	for _, s := range userdocs.Snippets(t, "../..", "docs/howto/power-without-a-bmc.md") {
+	for _, s := range userdocs.Snippets(t, "../..", "docs/without-a-bmc.md") {
 		if s.Inline || !strings.Contains(s.Text, has) {
 			continue
 		}

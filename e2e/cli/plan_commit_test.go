@@ -266,7 +266,7 @@ func TestAnUnmergedCommitReachesNothingAndChangesNothing(t *testing.T) {
 	s.plan(strings.Repeat("0", 40)).says(t, exitUsage, "not the head of a branch")
 }
 
-// The test follows docs/howto/work-in-a-team.md from two laptops that have neither the state nor the inventory.
+// The test follows docs/gitops.md from two laptops that have neither the state nor the inventory.
 func TestColleaguesSeeEachOthersHoldsAndSuspensions(t *testing.T) {
 	t.Parallel()
 	s := newRemoteSite(t, startFleet(t, fleet.Config{Cluster: "k8s-prod", Nodes: 4}))

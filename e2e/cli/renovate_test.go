@@ -23,7 +23,7 @@ type renovateManager struct {
 
 func documentedRenovateManagers(t *testing.T) []renovateManager {
 	t.Helper()
-	snippets := userdocs.Snippets(t, repositoryRoot, "docs/howto/renovate.md")
+	snippets := userdocs.Snippets(t, repositoryRoot, "docs/reference/pipelines.md")
 	var config struct{ CustomManagers []renovateManager }
 	block := snippets[slices.IndexFunc(snippets, func(s userdocs.Snippet) bool { return s.Lang == "json" })]
 	if err := json.Unmarshal([]byte(block.Text), &config); err != nil {

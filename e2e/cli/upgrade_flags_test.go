@@ -73,14 +73,14 @@ func TestARefusedFlagIsNamedAlthoughTheInventorysConfigCannotBeRendered(t *testi
 
 func TestTheManualShowsTheRealRefusalOfAFlag(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/upgrades.md")
+	page, err := os.ReadFile("../../docs/reference/rollout-rules.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	ofThisSite := strings.NewReplacer("configs/k8s-prod/controlplane/pods.yaml", "p.yaml", "k8s-prod", "prod", "v1.14.1", after).Replace(string(page))
 	shown := regexp.MustCompile(`(refused \(config-refused\): .*)\n +(-> .*)`).FindStringSubmatch(ofThisSite)
 	if shown == nil {
-		t.Fatal("docs/upgrades.md shows no refusal")
+		t.Fatal("docs/reference/rollout-rules.md shows no refusal")
 	}
 	newSiteWithOneMaskSize(t).upgradeTo(after, "--dry-run").says(t, exitRefused, shown[1:]...)
 }

@@ -41,7 +41,7 @@ func wantSecretKept(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	}
 }
 
-// migrateToDocuments follows docs/howto/migrate-to-documents.md.
+// migrateToDocuments follows docs/migration.md.
 func migrateToDocuments(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
 	kubectl(l, c, "create secret generic before --from-literal word=kept")

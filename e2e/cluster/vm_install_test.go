@@ -113,7 +113,7 @@ func (s *vmSite) expectData(onEphemeral bool) {
 	}
 }
 
-// resetToMaintenance follows docs/howto/take-a-node-out.md.
+// resetToMaintenance follows docs/nodes.md.
 func (s *vmSite) resetToMaintenance() {
 	powerOns := s.vm.BMC.PowerOns()
 	s.enter("sudo provision remove " + vmName + " --cluster k8s-prod --to-maintenance --accept-dhcp")
@@ -126,7 +126,7 @@ func (s *vmSite) resetToMaintenance() {
 	}
 }
 
-// reinstallOnBond follows docs/howto/reinstall-a-node.md, after an edit of the node's network and version.
+// reinstallOnBond follows docs/nodes.md, after an edit of the node's network and version.
 func (s *vmSite) reinstallOnBond() {
 	pod, boots := awaitServing(s.lab, s.kubernetes(), 1), len(s.vm.Boots())
 	s.address = "10.40.41.12"

@@ -48,7 +48,7 @@ func (s *vmSite) killBrokenUpgrade() {
 	}
 }
 
-// upgrade follows docs/howto/upgrade-talos.md.
+// upgrade follows docs/upgrades.md.
 func (s *vmSite) upgrade() {
 	pod, boots := awaitServing(s.lab, s.kubernetes(), 1), len(s.vm.Boots())
 	s.lab.SetKeys("nodes/k8s-prod/_defaults.yaml", "talosVersion: "+taloslab.TalosVersion+"\n")

@@ -18,7 +18,7 @@ type arrows map[string][]string
 
 func drawnArrows(t *testing.T) arrows {
 	t.Helper()
-	diagram := regexp.MustCompile("(?m)^internal/cli -+> [^`]*").FindString(userdocs.Text(t, root, "docs/architecture.md")) // to the end of its block
+	diagram := regexp.MustCompile("(?m)^internal/cli -+> [^`]*").FindString(userdocs.Text(t, root, "docs/contributing/architecture.md")) // to the end of its block
 	drawn := arrows{}
 	for _, line := range regexp.MustCompile(`(?m)^([a-z/]+) -+> ([a-z/, ]+)$`).FindAllStringSubmatch(diagram, -1) {
 		for to := range strings.SplitSeq(line[2], ", ") {
@@ -29,7 +29,7 @@ func drawnArrows(t *testing.T) arrows {
 		}
 	}
 	if len(drawn["internal/cli"]) == 0 {
-		t.Fatal("docs/architecture.md has no diagram that starts at internal/cli")
+		t.Fatal("docs/contributing/architecture.md has no diagram that starts at internal/cli")
 	}
 	return drawn
 }
@@ -60,7 +60,7 @@ func TestEveryArrowOfTheArchitectureIsAnImport(t *testing.T) {
 		imports := importsOf(t, from)
 		for _, to := range targets {
 			if !slices.Contains(imports, to) {
-				t.Errorf("docs/architecture.md draws %s -> %s, which is not an import", from, to)
+				t.Errorf("docs/contributing/architecture.md draws %s -> %s, which is not an import", from, to)
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func TestEveryDependencyFollowsTheArrowsOfTheArchitecture(t *testing.T) {
 			case !isDrawn:
 				queue = append(queue, importsOf(t, to)...)
 			case !drawn.lead(from, to):
-				t.Errorf("%s depends on %s, but no arrows of docs/architecture.md lead there", from, to)
+				t.Errorf("%s depends on %s, but no arrows of docs/contributing/architecture.md lead there", from, to)
 			}
 			seen[to] = true
 		}
@@ -122,7 +122,7 @@ func TestAnAreaImportsOnlyWhatItsDocumentationAllows(t *testing.T) {
 
 func TestTheTreeOfTheArchitectureHasEveryFolderOfTheController(t *testing.T) {
 	t.Parallel()
-	tree := strings.Split(userdocs.Text(t, root, "docs/architecture.md"), "```")[1]
+	tree := strings.Split(userdocs.Text(t, root, "docs/contributing/architecture.md"), "```")[1]
 	for _, top := range []string{"cmd", "internal", "provisioner"} {
 		branch := regexp.MustCompile(`(?m)^` + top + `/.*\n( .*\n)*`).FindString(tree)
 		for _, name := range listPackages(t, top) {
@@ -131,7 +131,7 @@ func TestTheTreeOfTheArchitectureHasEveryFolderOfTheController(t *testing.T) {
 				t.Errorf("%s belongs in an area of internal/", name)
 			}
 			if len(below) > 0 && !strings.Contains(branch, " "+below[0]+"/") {
-				t.Errorf("the tree in docs/architecture.md lacks %s/%s", top, below[0])
+				t.Errorf("the tree in docs/contributing/architecture.md lacks %s/%s", top, below[0])
 			}
 		}
 	}

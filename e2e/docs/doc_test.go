@@ -36,7 +36,7 @@ func (c *tally) add(name string) {
 func TestEveryCommandOfTheDocumentationHasAProof(t *testing.T) {
 	t.Parallel()
 	needs.NoRace(t)
-	unproven := strings.Join(strings.Fields(userdocs.Text(t, root, "docs/unproven.md")), " ")
+	unproven := strings.Join(strings.Fields(userdocs.Text(t, root, "docs/contributing/coverage.md")), " ")
 	tests := testNames(t)
 	for _, page := range userdocs.Pages(t, root) {
 		for _, s := range userdocs.Snippets(t, root, page) {
@@ -52,7 +52,7 @@ func TestEveryCommandOfTheDocumentationHasAProof(t *testing.T) {
 				case r.way == elsewhere && !hasPrefix(tests, by):
 					t.Errorf("%s:%d: %s, which is to prove it, is not there", c.Page, c.Line, by)
 				case r.way == excused && !strings.Contains(unproven, by):
-					t.Errorf("%s:%d: docs/unproven.md does not say %q", c.Page, c.Line, by)
+					t.Errorf("%s:%d: docs/contributing/coverage.md does not say %q", c.Page, c.Line, by)
 				}
 			}
 		}
@@ -73,29 +73,29 @@ func TestEveryCommandOfTheDocumentationWorks(t *testing.T) {
 			proven.count[string(executed)], proven.count["stood in"], proven.count[string(elsewhere)], proven.count[string(excused)])
 	})
 	for _, page := range userdocs.Pages(t, root) {
-		var todo []userdocs.Command
+		byScope := map[string][]userdocs.Command{}
 		for _, s := range userdocs.Snippets(t, root, page) {
 			for _, c := range userdocs.Commands(s) {
 				if r, _ := ruleFor(c); r.way == executed {
-					todo = append(todo, c)
+					byScope[scopeOf(s)] = append(byScope[scopeOf(s)], c)
 				} else {
 					proven.add(string(r.way))
 				}
 			}
 		}
-		if len(todo) > 0 {
-			t.Run(page, func(t *testing.T) {
+		for scope, todo := range byScope {
+			t.Run(scope, func(t *testing.T) {
 				t.Parallel()
-				executeAll(t, page, todo, proven)
+				executeAll(t, scope, todo, proven)
 			})
 		}
 	}
 }
 
 // executeAll executes the commands of a page in their own environment.
-func executeAll(t *testing.T, page string, todo []userdocs.Command, proven *tally) {
+func executeAll(t *testing.T, scope string, todo []userdocs.Command, proven *tally) {
 	t.Helper()
-	w := newWorld(t, page)
+	w := newWorld(t, scope)
 	for _, c := range todo {
 		r, _ := ruleFor(c)
 		began := time.Now()
@@ -131,6 +131,21 @@ func (w *world) execute(c userdocs.Command, r rule, proven *tally) {
 		}
 		if step.itself {
 			w.checkStandIns(c, got.stood, proven)
+		}
+		if step.itself && !r.example {
+			w.checkShown(c, got.out)
+		}
+	}
+}
+
+// checkShown checks that the output has each line that the page shows. Columns may have other widths, and … is any text.
+func (w *world) checkShown(c userdocs.Command, out string) {
+	w.t.Helper()
+	for line := range strings.Lines(c.Shown) {
+		words := strings.Fields(regexp.QuoteMeta(line))
+		pattern := strings.ReplaceAll(strings.Join(words, " +"), "…", ".*")
+		if !regexp.MustCompile(`(?m)^ *` + pattern + ` *$`).MatchString(out) {
+			w.t.Errorf("%s:%d shows %q, but the output is:\n%s", c.Page, c.Line, line, out)
 		}
 	}
 }

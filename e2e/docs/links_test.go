@@ -34,11 +34,16 @@ func productFiles(t *testing.T) map[string]string {
 	return files
 }
 
+var notInAnchor = regexp.MustCompile(`[^\w -]`)
+
+func anchorOf(heading string) string {
+	return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
+}
+
 // anchorsOf returns the anchors that GitHub gives the headings of a page.
 func anchorsOf(text string) (anchors []string) {
-	dropped := regexp.MustCompile(`[^\w -]`)
 	for _, heading := range regexp.MustCompile(`(?m)^#+ (.+)$`).FindAllStringSubmatch(text, -1) {
-		anchors = append(anchors, strings.ReplaceAll(dropped.ReplaceAllString(strings.ToLower(heading[1]), ""), " ", "-"))
+		anchors = append(anchors, anchorOf(heading[1]))
 	}
 	return anchors
 }

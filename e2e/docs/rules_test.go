@@ -14,12 +14,12 @@ type way string
 const (
 	executed  way = "executed"  // executed in the page's environment
 	elsewhere way = "elsewhere" // by a test in another package, or by a target whose tests are named
-	excused   way = "excused"   // tests cannot execute it, and docs/unproven.md says why
+	excused   way = "excused"   // tests cannot execute it, and docs/contributing/coverage.md says why
 )
 
 // rule says how the commands that it matches are proven. The first rule that matches is used.
 type rule struct {
-	page  string         // a pattern of path.Match, "" for every page
+	page  string         // a pattern of path.Match, PAGE#SECTION, or "" for every page
 	match *regexp.Regexp // of the whole command
 	way   way
 	// as is the command that runs instead, with $1 for a group of match. "" means the command
@@ -30,12 +30,14 @@ type rule struct {
 	before, after string
 	status        int    // the expected exit status
 	says          string // a pattern that the output must match
-	by            string // the tests, or words in docs/unproven.md
+	// example means that the page shows the output for docs/examples, which another test compares.
+	example bool
+	by      string // the tests, or words in docs/contributing/coverage.md
 }
 
 // covers reports whether the rule is for a command.
 func (r rule) covers(c userdocs.Command) bool {
-	if r.page != "" {
+	if r.page != "" && r.page != sectionOf(c.Snippet) {
 		if ok, err := path.Match(r.page, c.Page); !ok || err != nil {
 			return false
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/talos-provision/provision/internal/testutil/userdocs"
 )
 
-// proofs has the tests behind each claim of docs/security.md, by the bold words that begin the claim.
+// proofs has the tests behind each claim of docs/reference/security.md, by the bold words that begin the claim.
 var proofs = map[string][]string{
 	"Install scripts": {
 		"TestI3EverythingElseBootsItsOwnDisk",
@@ -120,7 +120,7 @@ var proofs = map[string][]string{
 func TestEveryClaimAboutSecurityHasATestThatIsThere(t *testing.T) {
 	t.Parallel()
 	needs.NoRace(t)
-	_, section, _ := strings.Cut(userdocs.Text(t, root, "docs/security.md"), "## Threat model")
+	_, section, _ := strings.Cut(userdocs.Text(t, root, "docs/reference/security.md"), "## Threat model")
 	section, _, _ = strings.Cut(section, "\n## ")
 	claimed := map[string]bool{}
 	for _, claim := range regexp.MustCompile(`(?m)^- (?:\*\*)?([^*\n]+)`).FindAllStringSubmatch(section, -1) {
@@ -131,7 +131,7 @@ func TestEveryClaimAboutSecurityHasATestThatIsThere(t *testing.T) {
 	tests := testNames(t)
 	for claim, names := range proofs {
 		if !claimed[claim] {
-			t.Errorf("docs/security.md has no claim that begins with %q", claim)
+			t.Errorf("docs/reference/security.md has no claim that begins with %q", claim)
 		}
 		for _, name := range names {
 			if !tests[name] {
@@ -152,9 +152,9 @@ func TestEveryInvariantHasATestWithItsCode(t *testing.T) {
 			tested[found[1]] = true
 		}
 	}
-	rows := regexp.MustCompile(`(?m)^\| (I\d+) \|`).FindAllStringSubmatch(userdocs.Text(t, root, "docs/architecture.md"), -1)
+	rows := regexp.MustCompile(`(?m)^\| (I\d+) \|`).FindAllStringSubmatch(userdocs.Text(t, root, "docs/contributing/architecture.md"), -1)
 	if len(rows) == 0 || len(rows) != len(tested) {
-		t.Errorf("docs/architecture.md has %d invariants, and tests name %d", len(rows), len(tested))
+		t.Errorf("docs/contributing/architecture.md has %d invariants, and tests name %d", len(rows), len(tested))
 	}
 	for _, row := range rows {
 		if !tested[row[1]] {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/internal/testutil/userdocs"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -41,32 +42,43 @@ var (
 	fromBundle = installed(fleet.Config{PerChassis: 1, Supply: generateConfigs, Clusters: []fleet.Cluster{{Name: "k8s-prod", ControlPlanes: 1, Workers: 1}}}, "v1.14.1")
 )
 
-// settings are for pages that do not begin with machines that are off.
+// settings are for pages that do not begin with machines that are off. A section that is listed has a world of its own.
 var settings = map[string]setting{
-	"docs/clusters.md":                     {fleet: withFiles},
-	"docs/backups.md":                      {fleet: running},
-	"docs/upgrades.md":                     {fleet: outdated},
-	"docs/install.md":                      {fleet: fresh, before: install},
-	"docs/operations.md":                   {fleet: fresh, before: install},
-	"docs/troubleshooting.md":              {fleet: fresh, before: install},
-	"docs/howto/add-a-system-extension.md": {fleet: running, edits: true},
-	"docs/howto/encrypt-secrets.md":        {fleet: fresh, before: laidOut, tools: []string{"sops"}},
-	"docs/howto/labels-and-taints.md":      {fleet: fresh, before: laidOut + ` && sed -i 's/grace: 2s/&, tryTimeout: 15s/' provision.yaml`, edits: true},
-	"docs/howto/migrate-to-documents.md":   {fleet: fresh, before: install + " && " + layOut + " && " + oldContract + " && " + install},
-	"docs/howto/rotate-secrets.md":         {fleet: withAPI(fromBundle), before: `sed -i 's/poll: 500ms, grace: 2s/poll: 200ms, grace: 300ms, tryTimeout: 15s/' provision.yaml`, tools: []string{"talosctl"}},
-	"docs/howto/use-talosctl.md":           {fleet: fresh, before: laidOut, tools: []string{"talosctl"}},
-	"docs/howto/move-to-another-subnet.md": {fleet: running},
-	"docs/howto/reinstall-a-node.md":       {fleet: withAPI(running)},
-	"docs/howto/wipe-data-disks.md":        {fleet: withUsedDisks(withAPI(running))},
-	"docs/howto/restore-the-controller.md": {fleet: fresh, before: install},
-	"docs/howto/two-controllers.md":        {fleet: fresh, before: backup},
-	"docs/howto/upgrade-talos.md":          {fleet: outdated, before: "sed -i s/v1.12.12/v1.14.1/ nodes/_defaults.yaml"},
-	"docs/howto/air-gapped.md":             {fleet: fresh, before: "provision assets list --cluster k8s-prod --urls >urls.txt && mkdir carry && cd carry && wget -q -x -nH --cut-dirs=1 -i ../urls.txt"},
+	"docs/health.md": {fleet: running},
+	"docs/reference/node-lifecycle.md#reinstall-a-node":                 {fleet: withAPI(running)},
+	"docs/reference/boot.md#secure-boot":                                {fleet: fresh},
+	"docs/reference/installation.md":                                    {fleet: withFiles},
+	"docs/backups.md":                                                   {fleet: running},
+	"docs/reference/rollout-rules.md":                                   {fleet: outdated},
+	"docs/install.md":                                                   {fleet: fresh, before: install},
+	"docs/operations.md":                                                {fleet: fresh, before: install},
+	"docs/troubleshooting.md":                                           {fleet: fresh, before: install},
+	"docs/upgrades.md#add-a-system-extension":                           {fleet: running, edits: true},
+	"docs/secrets.md":                                                   {fleet: fresh, before: laidOut, tools: []string{"sops"}},
+	"docs/configs.md":                                                   {fleet: fresh, before: laidOut + ` && sed -i 's/grace: 2s/&, tryTimeout: 15s/' provision.yaml`, edits: true},
+	"docs/migration.md#migrate-to-talos-114-documents":                  {fleet: fresh, before: install + " && " + layOut + " && " + oldContract + " && " + install},
+	"docs/secrets.md#rotate-secrets-after-a-leak":                       {fleet: withAPI(fromBundle), before: `sed -i 's/poll: 500ms, grace: 2s/poll: 200ms, grace: 300ms, tryTimeout: 15s/' provision.yaml`, tools: []string{"talosctl"}},
+	"docs/secrets.md#use-talosctl":                                      {fleet: fresh, before: laidOut, tools: []string{"talosctl"}},
+	"docs/reference/node-lifecycle.md#move-a-cluster-to-another-subnet": {fleet: running},
+	"docs/nodes.md#reinstall-a-node":                                    {fleet: withAPI(running)},
+	"docs/reference/node-lifecycle.md#wipe-data-disks":                  {fleet: withUsedDisks(withAPI(running))},
+	"docs/reference/daemon.md":                                          {fleet: fresh, before: backup},
+	"docs/upgrades.md":                                                  {fleet: outdated, before: "sed -i s/v1.12.12/v1.14.1/ nodes/_defaults.yaml"},
+	"docs/reference/boot.md#air-gapped-installation":                    {fleet: fresh, before: "provision assets list --cluster k8s-prod --urls >urls.txt && mkdir carry && cd carry && wget -q -x -nH --cut-dirs=1 -i ../urls.txt"},
 }
 
-// settingOf returns the setting of a page.
-func settingOf(page string) setting {
-	if s, ok := settings[page]; ok {
+// scopeOf returns the page or section in whose world a snippet belongs.
+func scopeOf(s userdocs.Snippet) string {
+	if _, listed := settings[sectionOf(s)]; listed {
+		return sectionOf(s)
+	}
+	return s.Page
+}
+
+func sectionOf(s userdocs.Snippet) string { return s.Page + "#" + anchorOf(s.Section) }
+
+func settingOf(scope string) setting {
+	if s, ok := settings[scope]; ok {
 		return s
 	}
 	return setting{fleet: fresh}

@@ -11,21 +11,20 @@ var rules = []rule{
 	{page: "README.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestTheReadmeTakesARackToReady"},
 
 	// Replaced programs stand for those that would change the host during the installation.
-	{page: "docs/install.md", match: re(`sha256sum --check .*|tar -xzf provision_VERSION_linux_amd64\.tar\.gz`), way: excused, by: "a downloaded release"},
-	{page: "docs/install.md", match: re(`make (deb|image)`), way: executed},
-	{page: "docs/install.md", match: re(`sudo install (-D )?-m 644 (\S+) (\S+)`), way: executed, as: `test -s ${2} && ${0}`},
-	{page: "docs/install.md", match: re(`sudo (install|setcap|systemd-sysusers|systemctl|sudoedit|apt-get)\b.*|sudoedit .*`), way: executed},
-	{page: "docs/install.md", match: re(`docker .*`), way: excused, by: "lines of `talosctl`, `kubectl`, `docker`, `ssh` and `git clone`"},
-	{page: "docs/install.md", match: re(`cd deploy/compose`), way: executed},
-	{page: "docs/install.md", match: re(`mkdir config|cp (-r )?\.\./\.\./docs/\S+ config/|cp secrets\.env\.example .*`), way: executed, as: `cd deploy/compose && ${0}`},
-	{page: "docs/install.md", match: re(`sudo provision state backup before\.backup --config \S+`), way: executed},
+	{match: re(`sha256sum --check .*|tar -xzf provision_VERSION_linux_amd64\.tar\.gz`), way: excused, by: "a downloaded release"},
+	{match: re(`make (deb|image)`), way: executed},
+	{match: re(`sudo install (-D )?-m 644 (\S+) (\S+)`), way: executed, as: `test -s ${2} && ${0}`},
+	{match: re(`sudo (install|setcap|systemd-sysusers|systemctl|sudoedit|apt-get)\b.*|sudoedit .*`), way: executed},
+	{match: re(`docker .*`), way: excused, by: "lines of `talosctl`, `kubectl`, `docker`, `ssh` and `git clone`"},
+	{match: re(`cd deploy/compose`), way: executed},
+	{match: re(`mkdir config|cp (-r )?\.\./\.\./docs/\S+ config/|cp secrets\.env\.example .*`), way: executed, as: `cd deploy/compose && ${0}`},
+	{match: re(`sudo provision state backup before\.backup --config \S+`), way: executed},
 
 	{page: "docs/operations.md", match: re(`sudo (cp|chown|chmod|systemctl) .*|cd /etc/provision|sudo provision status`), way: elsewhere, by: "TestTheManualLeadsFromTheFolderOfInitToTheService"},
 
-	{page: "docs/operations.md", match: re(`provision serve config .*`), way: elsewhere, by: "TestTheDaemonStartsFromServeConfigAndReachesTheBMCs"},
 
 	// Targets of the Makefile: make itself proves that they exist, and tests prove what they do.
-	{page: "docs/configs.md", match: re(`provision config .*`), way: elsewhere, by: "TestAChangedPatchIsSeenEverywhereAndThenApplied"},
+	{page: "docs/reference/machine-configs.md", match: re(`provision config .*`), way: elsewhere, by: "TestAChangedPatchIsSeenEverywhereAndThenApplied"},
 	{match: re(`make build`), way: executed},
 	{match: re(`provision config apply .* --allow-breaking hostname`), way: elsewhere, by: "TestTheDaemonLeavesABreakingChangeToAPerson"},
 	{match: re(`git mv configs/.*`), way: elsewhere, by: "TestI20AnAdoptedClusterLosesNothingToAMissingInput"},
@@ -41,56 +40,56 @@ var rules = []rule{
 	{match: re(`(sudo )?make bench-(boot|fleet|cluster)`), way: excused, by: "`make bench-boot`, `make bench-fleet` and `make bench-cluster`"},
 
 	// The host.
-	{match: re(`sudo (install|apt-get install) \S+( \S+){0,2}`), way: executed},
 	{match: re(`export BMC_PASSWORD=(…|\.\.\.)`), way: executed, after: `test -n "$BMC_PASSWORD"`},
 
 	// The commands of bmc.md are executed line by line in the tests of their package.
+	{match: re(`provision bmc power status --cluster k8s-prod`), way: executed},
 	{page: "docs/bmc.md", match: re(`provision (bmc|console) .*`), way: elsewhere, by: "TestTheCommandsOfTheBMCPageRun"},
 
 	// These pages need a cluster that `cluster init` has laid out, and more hardware.
-	{page: "docs/howto/add-a-node.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestANewNodeStopsNothingAndOneCommitTakesItToReady"},
-	{page: "docs/howto/replace-a-disk.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestAReplacedDiskIsNoticedAndTheNewOneProposed"},
+	{page: "docs/nodes.md#add-a-node", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestANewNodeStopsNothingAndOneCommitTakesItToReady"},
+	{page: "docs/nodes.md#replace-a-system-disk", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestAReplacedDiskIsNoticedAndTheNewOneProposed"},
 
 	// Tasks on a running cluster. These fleets have no Kubernetes API, hence --no-drain.
-	{page: "docs/howto/encrypt-secrets.md", match: re(`provision init --sops`), way: executed,
+	{page: "docs/secrets.md", match: re(`provision init --sops`), way: executed,
 		after: `grep -qF 'ENC[' bmc-password.sops.yaml && grep -qF 'ENC[' configs/k8s-prod/secrets.sops.yaml && ls .sops.yaml ~/.config/sops/age/keys.txt &&
 [ ! -e bmc-password ] && [ ! -e configs/k8s-prod/secrets.yaml ] && provision config diff --cluster k8s-prod`},
-	{page: "docs/howto/add-a-system-extension.md", match: re(`provision upgrade --cluster k8s-prod`), way: executed,
+	{page: "docs/upgrades.md#add-a-system-extension", match: re(`provision upgrade --cluster k8s-prod`), way: executed,
 		as: `${0} --no-drain --running-kubernetes v1.34.0`, says: `4 upgraded, 0 failed`},
-	{page: "docs/howto/labels-and-taints.md", match: re(`provision config apply --cluster k8s-prod`), way: executed, as: `${0} --no-drain`,
+	{page: "docs/configs.md", match: re(`provision config diff --cluster k8s-prod`), way: executed, status: 1},
+	{page: "docs/configs.md", match: re(`provision config apply --cluster k8s-prod`), way: executed, as: `${0} --no-drain`,
 		before: `provision config diff --cluster k8s-prod >diff; cat diff; grep -q room-a diff && grep -q 'taints.*effect: now' diff && ! grep 'effect: reboot' diff`,
 		after:  `provision config diff --cluster k8s-prod`},
-	{page: "docs/howto/migrate-to-documents.md", match: re(`provision config migrate .*`), way: executed, says: `(?s)00-contract-v1.14.yaml.*kind: KubeletConfig`},
-	{page: "docs/howto/migrate-to-documents.md", match: re(`provision config apply .*`), way: executed, as: `${0} --no-drain`,
+	{page: "docs/migration.md#migrate-to-talos-114-documents", match: re(`provision config migrate .*`), way: executed, says: `(?s)00-contract-v1.14.yaml.*kind: KubeletConfig`},
+	{page: "docs/migration.md#migrate-to-talos-114-documents", match: re(`provision config apply .*`), way: executed, as: `${0} --no-drain`,
 		before: `! provision config diff --cluster k8s-prod >diff; cat diff; ! grep 'effect: reboot' diff`, after: `provision config diff --cluster k8s-prod`},
-	{page: "docs/howto/use-talosctl.md", match: re(`talosctl config merge \S+`), way: executed, after: `n=` + firstAddress + ` && talosctl -e $n -n $n version`},
-	{page: "docs/howto/use-talosctl.md", match: re(`talosctl config info`), way: executed, says: `(?s)k8s-prod.*os:admin.*1 year`},
-	{page: "docs/howto/use-talosctl.md", match: re(`rm -f configs/k8s-prod/talosconfig`), way: executed, before: `grep crt: configs/k8s-prod/talosconfig >old-certificate`},
-	{page: "docs/howto/use-talosctl.md", match: re(`provision cluster init k8s-prod`), way: executed, after: `grep crt: configs/k8s-prod/talosconfig | grep -qvFf old-certificate`},
+	{page: "docs/secrets.md#use-talosctl", match: re(`talosctl config merge \S+`), way: executed, after: `n=` + firstAddress + ` && talosctl -e $n -n $n version`},
+	{page: "docs/secrets.md#use-talosctl", match: re(`talosctl config info`), way: executed, says: `(?s)k8s-prod.*os:admin.*1 year`},
+	{page: "docs/secrets.md#use-talosctl", match: re(`rm -f configs/k8s-prod/talosconfig`), way: executed, before: `grep crt: configs/k8s-prod/talosconfig >old-certificate`},
+	{page: "docs/secrets.md#use-talosctl", match: re(`provision cluster init k8s-prod`), way: executed, after: `grep crt: configs/k8s-prod/talosconfig | grep -qvFf old-certificate`},
 
-	{page: "docs/howto/rotate-secrets.md", match: re(`provision cluster rotate k8s-prod --dry-run`), way: executed, as: `${0} --single-node`, says: `(?s)etcd-ca +keep.*leaked kubeconfig`,
+	{page: "docs/secrets.md#rotate-secrets-after-a-leak", match: re(`provision cluster rotate k8s-prod --dry-run`), way: executed, as: `${0} --single-node`, says: `(?s)etcd-ca +keep.*leaked kubeconfig`,
 		before: `cp configs/k8s-prod/secrets.yaml old-secrets && cp configs/k8s-prod/talosconfig old-talosconfig`, after: `cmp configs/k8s-prod/secrets.yaml old-secrets`},
-	{page: "docs/howto/rotate-secrets.md", match: re(`provision cluster rotate k8s-prod`), way: executed, as: `${0} --single-node`,
+	{page: "docs/secrets.md#rotate-secrets-after-a-leak", match: re(`provision cluster rotate k8s-prod`), way: executed, as: `${0} --single-node`,
 		after: `provision config diff --cluster k8s-prod && grep -q encryptionKey configs/k8s-prod/secrets.yaml && rm configs/k8s-prod/talosconfig && provision cluster init k8s-prod </dev/null &&
 n=` + firstAddress + ` && talosctl --talosconfig configs/k8s-prod/talosconfig -e $n -n $n version && ! talosctl --talosconfig old-talosconfig -e $n -n $n version`},
-	{page: "docs/howto/rotate-secrets.md", match: re(`provision cluster rotate k8s-prod --drop-retired-keys`), way: executed, as: `${0} --no-snapshot`,
+	{page: "docs/secrets.md#rotate-secrets-after-a-leak", match: re(`provision cluster rotate k8s-prod --drop-retired-keys`), way: executed, as: `${0} --no-snapshot`,
 		after: `provision config diff --cluster k8s-prod && ! grep -q encryptionKey configs/k8s-prod/secrets.yaml`},
 	// With the old bundle, the rotation looks like one by another tool.
-	{page: "docs/howto/rotate-secrets.md", match: re(`provision cluster rotate k8s-prod --from-cluster --talosconfig talosconfig`), way: executed,
+	{page: "docs/secrets.md#rotate-secrets-after-a-leak", match: re(`provision cluster rotate k8s-prod --from-cluster --talosconfig talosconfig`), way: executed,
 		before: `cp configs/k8s-prod/talosconfig . && cp old-secrets configs/k8s-prod/secrets.yaml && ! provision config diff --cluster k8s-prod`, after: `provision config diff --cluster k8s-prod`},
 
 	// Installing.
 	{match: re(`(sudo (?:-E )?)?provision install --cluster k8s-prod --yes -o json`), way: executed, says: `"state":"Maintenance"`},
-	{page: "docs/howto/restore-etcd.md", match: re(`provision install .* --until installed`), way: elsewhere, by: "TestWipedControlPlanesAreInstalledWithoutAnEtcdAndThenRestored"},
-	{page: "docs/howto/restore-etcd.md", match: re(`provision install .* --reinstall node-03`), way: elsewhere, by: "TestI14ARestoreNeverLeavesAControlPlaneThatCouldFormASecondCluster"},
+	{page: "docs/reference/backups.md", match: re(`provision install .* --until installed`), way: elsewhere, by: "TestWipedControlPlanesAreInstalledWithoutAnEtcdAndThenRestored"},
+	{page: "docs/reference/backups.md", match: re(`provision install .* --reinstall node-03`), way: elsewhere, by: "TestI14ARestoreNeverLeavesAControlPlaneThatCouldFormASecondCluster"},
 	{match: re(`(sudo (?:-E )?)?provision install --cluster \S+( --until \w+| --max-failures 3| --yes)?`), way: executed, says: `4 done, 0 failed`},
 	{match: re(`sudo (?:-E )?provision install --cluster k8s-prod --node node-0\d( --until configured| --reinstall node-03)?`), way: executed, says: `1 done, 0 failed`},
 	{match: re(`provision plan --cluster k8s-prod --node node-03 --reinstall node-03`), way: executed, says: `will be wiped`},
 	{match: re(`provision plan --cluster k8s-prod --node node-01 --reinstall node-01 --accept-data-loss`), way: executed, says: `will be wiped`},
-	{page: "docs/howto/wipe-data-disks.md", match: re(`provision wipe .*`), way: executed, says: `data disks wiped`},
-	{page: "docs/howto/wipe-data-disks.md", match: re(`provision history .*`), way: executed, says: `(?s)/dev/vdb .* zeroes +yes.*/dev/vdc .* fast +yes`},
-	{page: "docs/howto/wipe-data-disks.md", match: re(`provision remove .*`), way: executed, says: `(?s)wiped .*/dev/vdd.*has left`},
-	{page: "docs/howto/take-a-node-out.md", match: re(`provision plan --cluster k8s-prod`), way: executed, status: 3, says: `node-03: .* holds it`},
+	{page: "docs/reference/node-lifecycle.md#wipe-data-disks", match: re(`provision wipe .*`), way: executed, says: `data disks wiped`},
+	{page: "docs/reference/node-lifecycle.md#wipe-data-disks", match: re(`provision history .*`), way: executed, says: `(?s)/dev/vdb .* zeroes +yes.*/dev/vdc .* fast +yes`},
+	{page: "docs/reference/node-lifecycle.md#wipe-data-disks", match: re(`provision remove .*`), way: executed, says: `(?s)wiped .*/dev/vdd.*has left`},
 	{match: re(`provision (plan|status) --cluster \S+`), way: executed, says: `node-01`},
 	// The doctor reports errors, because loopback is not a network for real machines.
 	{match: re(`(sudo (?:-E )?)?provision doctor( --cluster k8s-prod)?`), way: executed, as: `${0}; [ $$? -le 1 ]`, says: `(?s)ports.*TFTP`},
@@ -101,21 +100,19 @@ n=` + firstAddress + ` && talosctl --talosconfig configs/k8s-prod/talosconfig -e
 	{match: re(`provision remove node-03 --cluster k8s-prod( --dry-run)?`), way: elsewhere, by: "TestI13NodesLeaveTheirClusterByOneCommand"},
 	{match: re(`provision remove node-03 --cluster k8s-prod --dead`), way: elsewhere, by: "TestADeadNodeLeavesWithoutBeingAsked"},
 	{match: re(`sudo provision (remove|install) node-03 --cluster k8s-prod( --to-maintenance --accept-dhcp)?`), way: elsewhere, by: "TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes"},
-	{page: "docs/howto/take-a-node-out.md", match: re(`provision release node-03 .*`), way: elsewhere, by: "TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes"},
+	{page: "docs/reference/node-lifecycle.md", match: re(`provision release node-03 .*`), way: elsewhere, by: "TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes"},
 	{match: re(`provision release node-0\d --cluster k8s-prod`), way: executed},
 	{match: re(`provision console node-0\d --cluster k8s-prod`), way: executed, says: `ssh -p 22 provisioner@`},
 	{match: re(`provision bmc (info|power status|boot clear|power off) .*`), way: executed},
 
 	// These programs of others act on real clusters.
 	{match: re(`(talosctl|kubectl|ssh) .*|git clone .*`), way: excused, by: "lines of `talosctl`, `kubectl`, `docker`, `ssh` and `git clone`"},
-	{page: "docs/metrics.md", match: re(`promtool test rules \S+`), way: elsewhere, by: "TestTheAlertRulesDoAsTheirTestsSay"},
-	{page: "docs/metrics.md", match: re(`(curl --unix-socket .*|go tool) pprof.*|curl --unix-socket .*/debug/pprof/.*`), way: elsewhere, by: "TestProfilesAreForTheAdmin"},
+	{page: "docs/reference/monitoring.md", match: re(`promtool test rules \S+`), way: elsewhere, by: "TestTheAlertRulesDoAsTheirTestsSay"},
+	{page: "docs/reference/monitoring.md", match: re(`(curl --unix-socket .*|go tool) pprof.*|curl --unix-socket .*/debug/pprof/.*`), way: elsewhere, by: "TestProfilesAreForTheAdmin"},
 	{match: re(`openssl rand -hex 32 > /etc/provision/read\.token`), way: executed, before: `mkdir -p etc`, after: `grep -Eq '^[0-9a-f]{64}$' etc/read.token`},
 	{match: re(`echo "whsec_\$\(openssl rand -base64 32\)" > /etc/provision/webhook\.secret`), way: executed, before: `mkdir -p etc`, after: `grep -q '^whsec_.' etc/webhook.secret`},
 	{match: re(`cd provision`), way: executed, before: "mkdir -p provision"},
 
-	// The first rack: the expected files are those of the fleet.
-	{match: re(`provision init`), way: elsewhere, by: "TestInitWritesFilesThatTheProgramTakes"},
 
 	// The quickstart has its own fleet in its own network.
 	{page: "docs/quickstart.md", match: re(`fleetsim --dir \.demo --cluster k8s-prod --nodes 4`), way: executed, as: `mkdir -p .demo; ${0} -network {{second}} & echo $$! > fleetsim.pid
@@ -124,27 +121,24 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	{page: "docs/quickstart.md", match: re(`provision --config \.demo/provision\.yaml install --cluster k8s-prod`), way: executed, says: `4 done, 0 failed`},
 
 	// The inventory.
-	{page: "docs/gitops.md", match: re(`provision inventory validate -o (gitlab|github)`), way: executed},
-	{page: "docs/gitops.md", match: re(`provision plan --cluster k8s-prod --state \.no-state -o markdown`), way: executed, says: `### .k8s-prod.: `},
+	{page: "docs/reference/pipelines.md", match: re(`provision inventory validate -o (gitlab|github)`), way: executed},
+	{page: "docs/reference/pipelines.md", match: re(`provision plan --cluster k8s-prod --state \.no-state -o markdown`), way: executed, says: `### .k8s-prod.: `},
 	{match: re(`provision plan --cluster k8s-prod --commit .*`), way: elsewhere, by: "TestTheGitOpsExamplesPlanARepositoryWithIgnoredSecrets"},
-	{page: "docs/howto/work-in-a-team.md", match: re(`provision (hold|suspend|status).*`), way: elsewhere, by: "TestColleaguesSeeEachOthersHoldsAndSuspensions"},
-	{page: "docs/gitops.md", match: re(`provision reload --commit "\$CI_COMMIT_SHA" --timeout 5m`), way: elsewhere, by: "TestReloadSaysWhichInventoryIsUsed"},
+	{page: "docs/gitops.md", match: re(`provision (hold|suspend|status).*`), way: elsewhere, by: "TestColleaguesSeeEachOthersHoldsAndSuspensions"},
+	{page: "docs/reference/pipelines.md", match: re(`provision reload --commit "\$CI_COMMIT_SHA" --timeout 5m`), way: elsewhere, by: "TestReloadSaysWhichInventoryIsUsed"},
 	{match: re(`provision inventory validate`), way: executed, says: `nodes: 4, errors: 0`},
-	{match: re(`provision inventory list`), way: executed, says: `k8s-prod +node-04`},
-	{match: re(`provision inventory list --exclude node-9`), way: executed, status: 2, says: `no node is called node-9: did you mean node-0`},
-	{match: re(`provision inventory show --node \S+`), way: executed, says: `bmc\.address`},
+	{match: re(`provision inventory list`), way: executed, example: true, says: `k8s-prod +node-04`},
+	{match: re(`provision inventory list --exclude node-9`), way: executed, example: true, status: 2, says: `no node is called node-9: did you mean node-0`},
+	{match: re(`provision inventory show --node \S+`), way: executed, example: true, says: `bmc\.address`},
 	{match: re(`provision init --schemas`), way: executed, after: `grep -q talosVersion inventory.schema.json && grep -q autoUpgrade provision.schema.json`},
 
 	// Clusters.
-	// Nodes on loopback addresses need an endpoint of their own.
-	{page: "docs/first-rack.md", match: re(`provision cluster init k8s-prod`), way: executed, says: `node-04 +worker .*/dev/vda`,
-		as: `${0} --control-planes 'node-[01-03]' --endpoint https://k8s.example.com:6443 --install-disk auto`},
 	{match: re(`provision cluster init k8s-prod`), way: elsewhere, by: "TestClusterInitProposesEveryAnswer"},
 	{page: "docs/migration.md", match: re(`provision (cluster adopt|cluster health|config diff --cluster) k8s-prod.*`), way: elsewhere, by: "TestARunningClusterIsAdoptedWithItsBMCsAndNotTouched"},
 	{match: re(`provision cluster kubeconfig k8s-prod --merge`), way: executed, as: `KUBECONFIG= ${0}`, after: `grep -q k8s-prod ~/.kube/config`},
 	{match: re(`provision cluster kubeconfig k8s-prod`), way: executed},
 	{match: re(`provision cluster kubeconfig k8s-prod --force`), way: executed},
-	{page: "docs/health.md", match: re(`provision cluster (health|defrag) k8s-prod`), way: elsewhere, by: "TestDefragFreesEachMemberAndEndsNoSpace"},
+	{page: "docs/health.md", match: re(`provision cluster defrag k8s-prod`), way: elsewhere, by: "TestDefragFreesEachMemberAndEndsNoSpace"},
 	{match: re(`provision cluster health k8s-prod`), way: executed, says: `is healthy`},
 
 	{match: re(`provision cluster bootstrap k8s-prod( --dry-run| --step cni)?`), way: elsewhere, by: "TestBootstrapStepsTakeAClusterWithoutACNIToReady"},
@@ -174,20 +168,18 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 
 	// The state.
 	{match: re(`provision state check`), way: executed},
-	{match: re(`provision state backup provision-\$\(date \+%F\)\.backup`), way: executed, after: `[ -e provision-2026-11-30.backup ] || cp provision-*.backup provision-2026-11-30.backup`},
 	{match: re(`provision state backup provision\.backup`), way: executed, before: `rm -f provision.backup`},
 	{match: re(`provision state restore provision\.backup --state /var/lib/provision-new`), way: executed},
 	{match: re(`provision plan --cluster k8s-prod --state /var/lib/provision-new`), way: executed, says: `node-01`},
 	{match: re(`provision state restore provision\.backup --state etcd://\S+`), way: elsewhere, by: "TestABackupIsRestoredFromEitherIntoEither"},
-	{match: re(`provision state restore (\S+) --state /var/lib/provision`), way: executed, as: `provision state restore ${1} --state {{dir}}/restored`},
 
 	// Upgrades.
 	{match: re(`provision upgrade --cluster k8s-prod --kubernetes v1\.36\.3( --dry-run)?`), way: elsewhere, by: "TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled"},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1 --dry-run`), way: executed,
 		as: `${0} --no-drain --kubernetes-version v1.34.0`, status: 3, says: `\(path\)`},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1`), way: elsewhere, by: "TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp"},
-	{match: re(`provision upgrade --cluster k8s-prod --dry-run`), way: executed, as: `${0} --no-drain --kubernetes-version v1.34.0`, status: 3, says: `\(path\)`},
-	{match: re(`provision upgrade --cluster k8s-prod --canary node-02`), way: executed, as: `provision upgrade --cluster k8s-prod --canary node-04 --stops --no-drain --kubernetes-version v1.34.0`, says: `4 upgraded, 0 failed`},
+	{match: re(`provision upgrade --cluster k8s-prod --stops --dry-run`), way: executed, as: `${0} --no-drain --kubernetes-version v1.34.0`},
+	{match: re(`provision upgrade --cluster k8s-prod --stops --canary node-04`), way: executed, as: `${0} --no-drain --kubernetes-version v1.34.0`, says: `4 upgraded, 0 failed`},
 	{match: re(`provision resume --cluster k8s-prod`), way: elsewhere, by: "TestI24TheNextCommandClearsEveryBlocker"},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1 --stops --no-drain --running-kubernetes v1\.34\.0`), way: executed, says: `4 upgraded, 0 failed`},
 }

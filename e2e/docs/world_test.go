@@ -39,11 +39,11 @@ type world struct {
 }
 
 // newWorld starts the fleet of a page. Everything ends with the test.
-func newWorld(t *testing.T, page string) *world {
+func newWorld(t *testing.T, scope string) *world {
 	t.Helper()
 	needs.Fleet(t)
 	w := &world{t: t, dir: t.TempDir(), network: loopback.Reserve(t, 100, 249)}
-	set := settingOf(page)
+	set := settingOf(scope)
 	config := set.fleet
 	if config.Kubernetes {
 		kubeapi.Need(t)
@@ -88,20 +88,21 @@ func newWorld(t *testing.T, page string) *world {
 	w.replace = strings.NewReplacer(pairs...)
 	if set.before != "" {
 		if got := w.shell(w.at(set.before)); got.status != 0 {
-			t.Fatalf("prepare the world of %s: %s\nended with status %d:\n%s", page, set.before, got.status, got.out)
+			t.Fatalf("prepare the world of %s: %s\nended with status %d:\n%s", scope, set.before, got.status, got.out)
 		}
 	}
 	if set.edits {
-		w.edit(page)
+		w.edit(scope)
 	}
 	return w
 }
 
 // edit appends each YAML block of a page to the file that the comment in its first line names.
-func (w *world) edit(page string) {
+func (w *world) edit(scope string) {
 	w.t.Helper()
+	page, _, _ := strings.Cut(scope, "#")
 	for _, s := range userdocs.Snippets(w.t, root, page) {
-		if s.Lang == "yaml" {
+		if s.Lang == "yaml" && scopeOf(s) == scope {
 			first, text, _ := strings.Cut(s.Text, "\n")
 			w.add(strings.TrimPrefix(first, "# "), text)
 		}

@@ -21,7 +21,7 @@ func assetsCommand(a *app) *cobra.Command {
 		Short: "Manage Image Factory boot files: fetch, list, verify, import, remove",
 		Long: `provision fetches boot files from the Image Factory once, verifies them, and keeps them
 in a cache. Nodes get them from there.
-See ` + wording.ManualURL("assets.md"),
+See ` + wording.ManualURL("reference/boot.md#boot-files"),
 		Example: `  provision assets list --cluster k8s-prod`,
 	}, assetsPull(a), assetsList(a), assetsVerify(a), assetsImport(a), assetsPrune(a), assetsIPXE(a))
 }
@@ -97,7 +97,7 @@ func assetsList(a *app) *cobra.Command {
 files for the nodes marked install: true, and whether they are in the cache. --urls
 prints only the URLs of these files. Use them to fetch the files on a host that
 can reach the Image Factory, and copy them to one that cannot.
-See ` + wording.ManualURL("assets.md") + `
+See ` + wording.ManualURL("reference/boot.md#boot-files") + `
 
 Exit status: 0 done; 1 the cache cannot be read; 2 usage, configuration or inventory
 error.`,

@@ -16,7 +16,7 @@ func clusterCommand(a *app) *cobra.Command {
 		Short: "Generate a cluster's configs, get its kubeconfig, check its health",
 		Long: `Nodes are installed with machine configs. init generates them, or you can bring
 your own. adopt imports them from a running cluster.
-See ` + wording.ManualURL("clusters.md"),
+See ` + wording.ManualURL("reference/installation.md"),
 		Example: `  provision cluster init k8s-prod`,
 	}, clusterInitCommand(a), clusterAdoptCommand(a), clusterBootstrapCommand(a), clusterKubeconfigCommand(a), clusterHealthCommand(a), clusterDefragCommand(a), clusterBackupCommand(a), clusterRestoreCommand(a),
 		clusterRotateCommand(a))

@@ -27,7 +27,7 @@ A section that would change stays in v1alpha1, with a note on how to move it.
 It shows a diff, and writes only if every node's config is valid and has the same effective
 settings as before. For a patch that it cannot rewrite, such as a command's output, it
 prints the replacement. Commit the result, and roll it out with config apply.
-See ` + wording.ManualURL("howto/migrate-to-documents.md") + `
+See ` + wording.ManualURL("migration.md#migrate-to-talos-114-documents") + `
 
 Exit status: 0 done, or nothing to do; 1 a file cannot be written; 2 usage,
 configuration or inventory error; 3 refused, or not confirmed. It writes all files or none.`,

@@ -41,7 +41,7 @@ logs out. It changes nothing on any machine. A machine that the inventory does n
 have gets a new node file. If a node has this bmc.address, or is recognised and has
 none, the missing values are added to its file. Without --write, discover only shows
 what it would write.
-See ` + wording.ManualURL("discover.md") + `
+See ` + wording.ManualURL("inventory.md#discover-servers") + `
 
 With --complete, a new node also gets a role, the next free address of the cluster's
 range, and the network, NIC and install disk that its siblings have. An address is free

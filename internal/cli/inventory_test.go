@@ -228,7 +228,7 @@ func TestOutputsInTheDocumentationOfTheInventory(t *testing.T) {
 	for _, block := range blocks {
 		block, _, _ = strings.Cut(block, "```")
 		command, want, _ := strings.Cut(block, "\n")
-		want, _, cut := strings.Cut(want, "...\n")
+		want, _, cut := strings.Cut(want, "…\n")
 		r := provision(t, append(strings.Fields(command), "--inventory", "../../docs/examples/nodes")...)
 		got := r.out + r.err
 		if cut {

@@ -101,7 +101,7 @@ same content. A command that reports events prints one line of JSON, or one docu
 `, "´", "`") + flagBlock(flagsBelow(root, globalHeading)) + `
 ## Environment
 
-Flags override the environment, which overrides [provision.yaml](../../configuration.md).
+Flags override the environment, which overrides [provision.yaml](../../reference/deployment.md#provisionyaml).
 ` + environment + "\n## Files\n" + files
 	return pages
 }

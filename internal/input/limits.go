@@ -55,7 +55,7 @@ func (k Kind) Check(name string, e Extent) error {
 }
 
 // LimitHint is the hint of an Error about a limit.
-func LimitHint() string { return "make it smaller; see " + wording.ManualURL("limits.md") }
+func LimitHint() string { return "make it smaller; see " + wording.ManualURL("reference/limits.md") }
 
 func overLimit(name string, line int, format string, args ...any) error {
 	return &Error{File: name, Line: line, Problem: fmt.Sprintf(format, args...), Hint: LimitHint(), Cause: ErrLimit}

@@ -8,7 +8,7 @@
 // a machine may boot (director.go). Every step that switches or wipes a machine needs a permit
 // (permit.go).
 //
-// Notes such as (I1) name the rule that a piece of code keeps. docs/architecture.md lists these rules.
+// Notes such as (I1) name the rule that a piece of code keeps. docs/contributing/architecture.md lists these rules.
 package install
 
 import (

@@ -110,7 +110,7 @@ func (n *node) bootHint(cause Cause) string {
 	case cause == CauseNoScript && heard && n.observed().tftp == "":
 		hint = cmp.Or(last.advise(n.observed().stage), hint)
 	case cause == CauseKernelNeverCameUp && (!heard || last.Class != dhcp.ClassPlain):
-		hint += "; " + firmwareHint + " (" + wording.ManualURL("howto/add-a-system-extension.md") + ")"
+		hint += "; " + firmwareHint + " (" + wording.ManualURL("upgrades.md#add-a-system-extension") + ")"
 	}
 	if n.manual {
 		return hint

@@ -120,7 +120,7 @@ func TestSilenceIsExplainedOnceAfterThreeMinutes(t *testing.T) {
 	withServer(t, "a later stage", redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
 		m.kernel = time.Hour
 		e := s.run(Request{Until: UntilMaintenance}, 6*time.Minute)
-		wantAllIn(t, e.Message, stages[stageInitramfs].message, hints[CauseKernelNeverCameUp], "add-a-system-extension.md")
+		wantAllIn(t, e.Message, stages[stageInitramfs].message, hints[CauseKernelNeverCameUp], "upgrades.md#add-a-system-extension")
 	})
 }
 

@@ -56,7 +56,7 @@ func known(t *testing.T) (*store.Store, *machines.Known) {
 	return s, k
 }
 
-// I11: this tests every line of the table under "Protection follows the machine" in docs/concepts.md.
+// I11: this tests every line of the table under "Protection follows the machine" in docs/reference/safety.md.
 func TestI11WhatProtectsAMachineFollowsIt(t *testing.T) {
 	t.Parallel()
 	withSerial := node("n7", "10.0.0.7")

@@ -21,13 +21,13 @@ import (
 // block returns the n-th code block of a language in the documentation.
 func block(t *testing.T, language string, n int) string {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/webhooks.md")
+	text, err := os.ReadFile("../../docs/reference/webhooks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	blocks := regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(text), -1)
 	if len(blocks) <= n {
-		t.Fatalf("docs/webhooks.md has %d blocks of %s", len(blocks), language)
+		t.Fatalf("docs/reference/webhooks.md has %d blocks of %s", len(blocks), language)
 	}
 	return blocks[n][1]
 }

@@ -140,7 +140,7 @@ type Git struct {
 	Allow map[string][]string `yaml:"allow"`
 	// AllowRewind accepts a branch whose history was rewritten.
 	AllowRewind bool `yaml:"allowRewind"`
-	// PlanCommits lets clients, also those with the read-only token, [plan the head of any branch](../gitops.md#plan-on-the-daemon)
+	// PlanCommits lets clients, also those with the read-only token, [plan the head of any branch](../reference/pipelines.md#plan-on-the-daemon)
 	// with the daemon's keys.
 	PlanCommits bool `yaml:"planCommits"`
 }

@@ -1,4 +1,4 @@
-# Syncs the inventory from git. See docs/configuration.md for all settings.
+# Syncs the inventory from git. See docs/reference/deployment.md#provisionyaml for all settings.
 network: {interface: eth1}
 dhcp:
   subnets:

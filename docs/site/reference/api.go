@@ -59,7 +59,7 @@ const apiHead = `# Admin API
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
 ` + "`provision serve`" + ` serves the admin API at ` + "`/api/v1`" + `, on the socket ` + "`run.sock`" + ` in its state directory and at
-` + "`admin.listen`" + ` ([provision.yaml](../configuration.md)). Local users with access to the socket have full permissions.
+` + "`admin.listen`" + ` ([provision.yaml](../reference/deployment.md#provisionyaml)). Local users with access to the socket have full permissions.
 At ` + "`admin.listen`" + `, clients need a token or a client certificate. A read-only token allows ` + "`GET`" + ` only. The
 commands and the dashboard use the same API. ` + "`/api/v1/openapi.json`" + ` is the machine-readable description.
 

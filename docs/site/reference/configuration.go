@@ -16,7 +16,7 @@ const configurationPage = `# provision.yaml reference
 
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
-[provision.yaml](../configuration.md) describes the file's location, precedence and value formats.
+[provision.yaml](../reference/deployment.md#provisionyaml) describes the file's location, precedence and value formats.
 {{ range . }}
 ## {{ .Title }}
 
@@ -41,17 +41,17 @@ var sections = []struct {
 	{"Inventory and state", "operations.md", []string{"inventory", "state", "etcd", "local", "site"}},
 	{"Network and DHCP", "network.md", []string{"network", "dhcp"}},
 	{"TFTP and HTTP", "network.md", []string{"tftp", "http"}},
-	{"Boot files", "assets.md", []string{"ipxeDir", "assets"}},
+	{"Boot files", "reference/boot.md", []string{"ipxeDir", "assets"}},
 	{"Power limits and timeouts", "troubleshooting.md", []string{"power", "budgets"}},
-	{"Power drivers", "howto/power-without-a-bmc.md", []string{"powerDrivers"}},
-	{"Machine config delivery", "clusters.md", []string{"talos"}},
+	{"Power drivers", "without-a-bmc.md", []string{"powerDrivers"}},
+	{"Machine config delivery", "reference/installation.md", []string{"talos"}},
 	{"Rollouts", "upgrades.md", []string{"upgrade"}},
 	{"Windows, checks and hooks", "upgrades.md", []string{"upgrade.windows", "upgrade.checks", "upgrade.hooks"}},
 	{"etcd backups", "backups.md", []string{"backup"}},
 	{"Daemon", "operations.md", []string{"serve"}},
 	{"Git sync", "operations.md", []string{"serve.git"}},
 	{"Admin API and its clients", "operations.md", []string{"admin", "client"}},
-	{"Webhooks", "webhooks.md", []string{"webhooks"}},
+	{"Webhooks", "reference/webhooks.md", []string{"webhooks"}},
 }
 
 // sectionOf returns the index of a key's section, or -1.

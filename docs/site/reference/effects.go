@@ -6,7 +6,7 @@ const effectsPage = `# Effects of config changes
 
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
-[` + "`config diff` and `config apply`" + `](../configs.md#change-running-nodes) compare effective settings, and show the effect of each one that changes.
+[` + "`config diff` and `config apply`" + `](../reference/machine-configs.md#change-running-nodes) compare effective settings, and show the effect of each one that changes.
 
 | effect | the change takes effect |
 | --- | --- |

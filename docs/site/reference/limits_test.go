@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// limits are the constants behind the rows of docs/limits.md, in their order.
+// limits are the constants behind the rows of docs/reference/limits.md, in their order.
 var limits = []struct {
 	file, name string
 	show       func(int64) string
@@ -76,7 +76,7 @@ func duration(n int64) string { return fmt.Sprintf("%.0f s", time.Duration(n).Se
 func TestThePageOfLimitsSaysWhatTheCodeSays(t *testing.T) {
 	t.Parallel()
 	const root = "../../.."
-	page, err := os.ReadFile(filepath.Join(root, "docs/limits.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs/reference/limits.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

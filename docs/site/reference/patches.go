@@ -17,7 +17,7 @@ const patchesPage = `# Patches
 Talos 1.14 moved most settings from the ´v1alpha1´ document into dedicated documents, and rejects a config that has
 the same setting in both forms. The cluster's ´versionContract´ determines which form its patches need, and an upgrade does not change it.
 ´provision inventory validate´ reports a patch in the wrong form at its line, and prints the replacement.
-[´provision config migrate´](../howto/migrate-to-documents.md) rewrites all patches of a cluster, and raises its contract.
+[´provision config migrate´](../migration.md#migrate-to-talos-114-documents) rewrites all patches of a cluster, and raises its contract.
 
 Paths are relative to ´configs/CLUSTER/´. A patch in ´all/´ applies to [every node](../configs.md), one in ´controlplane/´ or ´worker/´
 to a role, and one in ´node/NAME/´ to a single node.

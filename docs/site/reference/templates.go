@@ -11,7 +11,7 @@ const templatesPage = `# Template functions
 
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
-[Templates](../clusters.md#templates) support Go's ~text/template~ functions, and the following from
+[Templates](../reference/machine-configs.md#templates) support Go's ~text/template~ functions, and the following from
 [sprig](https://masterminds.github.io/sprig/) and Helm. None reads the environment, files, the network or the clock, or changes its arguments.
 
 | group | functions |

@@ -9,7 +9,7 @@ import (
 )
 
 // hintNoQuorum names the restore last, because it loses what was written after the snapshot.
-var hintNoQuorum = "etcd has no quorum: bring a majority of the control planes back; if their data is lost, see " + wording.ManualURL("howto/restore-etcd.md")
+var hintNoQuorum = "etcd has no quorum: bring a majority of the control planes back; if their data is lost, see " + wording.ManualURL("backups.md#restore-etcd")
 
 // RestoreHint is the hint of a failing control plane while the restore of its cluster is interrupted.
 func RestoreHint(cluster string) string {

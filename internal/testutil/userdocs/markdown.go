@@ -16,11 +16,12 @@ import (
 
 // Snippet is a piece of code in a page.
 type Snippet struct {
-	Page   string // from the repository's root
-	Line   int    // of its first line of code, from 1
-	Lang   string // of a fenced block, "" when it has no label
-	Text   string
-	Inline bool // `code` within a sentence
+	Page    string // from the repository's root
+	Section string // the heading of the second level above a block, or ""
+	Line    int    // of its first line of code, from 1
+	Lang    string // of a fenced block, "" when it has no label
+	Text    string
+	Inline  bool // `code` within a sentence
 }
 
 // Pages returns the pages for users in the repository at root: README.md and everything in docs/.
@@ -59,6 +60,7 @@ func Text(t testing.TB, root, page string) string {
 // parse finds the snippets of a Markdown text. before is the number of lines before the text.
 func parse(page string, source []byte, before int) []Snippet {
 	var all []Snippet
+	var section string
 	line := func(offset int) int { return before + bytes.Count(source[:offset], []byte("\n")) + 1 }
 	document := goldmark.DefaultParser().Parse(text.NewReader(source))
 	_ = ast.Walk(document, func(node ast.Node, entering bool) (ast.WalkStatus, error) {
@@ -66,10 +68,14 @@ func parse(page string, source []byte, before int) []Snippet {
 			return ast.WalkContinue, nil
 		}
 		switch n := node.(type) {
+		case *ast.Heading:
+			if n.Level == 2 {
+				section = string(n.Lines().Value(source))
+			}
 		case *ast.FencedCodeBlock:
 			if n.Lines().Len() > 0 {
 				lang, _, _ := strings.Cut(string(n.Language(source)), " ")
-				all = append(all, Snippet{Page: page, Line: line(n.Lines().At(0).Start), Lang: lang, Text: string(n.Lines().Value(source))})
+				all = append(all, Snippet{Page: page, Section: section, Line: line(n.Lines().At(0).Start), Lang: lang, Text: string(n.Lines().Value(source))})
 			}
 		case *ast.CodeBlock:
 			// The indented content of a tab or an admonition is separate Markdown.
