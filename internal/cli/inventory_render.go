@@ -28,7 +28,7 @@ complete, and is generated from network and dhcp in provision.yaml. The iPXE scr
 recognises each node by its board serial or serial, and boots it with its own kernel
 command line. Machines that are unknown, ambiguous or not marked install: true boot
 their local disk.
-See ` + wording.ManualURL("migration.md") + `
+See ` + wording.ManualURL("reference/adoption.md#migrate-from-dnsmasq-and-ipxe") + `
 
 Exit status: 0 done; 1 written, but a static script cannot boot some of the nodes
 marked install: true, listed on standard error; 2 usage, configuration or inventory

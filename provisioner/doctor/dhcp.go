@@ -102,7 +102,7 @@ func judgeOff(link, leasers, booters string) []Finding {
 	case leasers == "":
 		return []Finding{warn(link, "dhcp.mode is off, and no DHCP server responds in this network", "if machines are behind a router, check their network; otherwise start the server or set dhcp.mode: server")}
 	case booters == "":
-		return []Finding{warn(link, "dhcp.mode is off, and "+leasers+" offers no boot file", "configure that server to point PXE machines here, or set dhcp.mode: proxy; see "+wording.ManualURL("network.md"))}
+		return []Finding{warn(link, "dhcp.mode is off, and "+leasers+" offers no boot file", "configure that server to point PXE machines here, or set dhcp.mode: proxy; see "+wording.ManualURL("reference/boot.md#use-your-own-dhcp-server"))}
 	}
 	return []Finding{ok(link, "addresses come from "+leasers+", boot files from "+booters)}
 }

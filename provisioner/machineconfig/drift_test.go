@@ -45,7 +45,7 @@ func TestADifferenceNamesItsKeysAndWhetherItNeedsAReboot(t *testing.T) {
 		{"v1.13", sysctl("a", "1"), sysctl("a", "2"), "machine.sysctls.a changed"},
 		{
 			"v1.14", "machine: {files: [{path: /etc/cri/conf.d/20-customization.part, op: create, content: a}]}", document + "CRICustomizationConfig\nname: b\ncontent: a",
-			"CRICustomizationConfig.(fragment names) changed (the container runtime restarts); 1 setting moves unchanged",
+			"machine.files removed (needs a reboot); CRICustomizationConfig.(fragment names) changed (the container runtime restarts)", // its Talos version is unknown
 		},
 		{
 			"v1.14", "machine: {files: [{path: /etc/a, op: overwrite, content: b}]}", document + "EtcFileConfig\nname: a\ncontents: b",
