@@ -44,27 +44,91 @@ const (
 	globalHeading    = "Global Flags"
 )
 
-// flagsBelow returns the flags that the help of a command shows below a heading.
-func flagsBelow(c *cobra.Command, heading string) *pflag.FlagSet {
-	headingOf := func(f *pflag.Flag) string {
-		_, isTimeout := f.Value.(timeFlag)
-		switch {
-		case isTimeout:
-			return timeoutHeading
-		case slices.Contains(selectionFlags, f.Name):
-			return selectionHeading
-		case f.Name == "help" || c.Root().PersistentFlags().Lookup(f.Name) != nil:
-			return globalHeading
-		}
-		return ownHeading
+// manyFlags is the most flags that the help shows in one list.
+const manyFlags = 10
+
+// flagGroups sort the less common flags of a command that has many. A name has the same group in every command.
+var flagGroups = []struct {
+	heading string
+	names   []string
+}{
+	{"Network Flags", []string{"addresses", "bond", "bond-members", "dns", "gateway", "mtu", "vlan"}},
+	{"Kubernetes Network Flags", []string{"cni", "kube-proxy", "pod-subnet", "service-subnet"}},
+	{"Machine Config Flags", []string{"patches", "plain-key", "secret-key", "version-contract"}},
+	{"BMC Login Flags", []string{"bmc-password-file", "bmc-username", "ipmi-privilege", "password-command", "password-env", "password-file", "username"}},
+	{"BMC Connection Flags", []string{"bmc-timeout", "ca-file", "fingerprint", "insecure", "legacy-tls", "port", "trace"}},
+	{"Order Flags", []string{"all-at-once", "canary", "max-failures", "max-unavailable", "order"}},
+	{"Drain Flags", []string{"evict-bare-pods", "keep-emptydir", "kubeconfig", "no-drain"}},
+	{"Method Flags", []string{"api", "bmc-rescue", "manifests", "method", "powercycle"}},
+	{"Unfinished Job Flags", []string{"abandon", "continue", "retry", "revert"}},
+	{"Data Loss Flags", []string{"accept-data-loss", "no-save", "wipe-data-disks", "wipe-volumes"}},
+	{"Override Flags", []string{
+		"accept-dhcp", "allow-breaking", "downgrade", "ignore-controller", "no-health", "no-snapshot", "outside-window",
+		"running-kubernetes", "single-node", "skip-checks", "skip-hash-check",
+	}},
+}
+
+// listHeadings returns the headings of flags in the order of the help.
+func listHeadings() []string {
+	headings := make([]string, 0, len(flagGroups))
+	for _, group := range flagGroups {
+		headings = append(headings, group.heading)
 	}
-	below := pflag.NewFlagSet(heading, pflag.ContinueOnError)
+	return slices.Concat([]string{ownHeading}, headings, []string{timeoutHeading, selectionHeading, globalHeading})
+}
+
+// findGroup returns the heading of a flag in a command that has many.
+func findGroup(name string) string {
+	for _, group := range flagGroups {
+		if slices.Contains(group.names, name) {
+			return group.heading
+		}
+	}
+	return ownHeading
+}
+
+// findHeading returns the heading of a flag in a command that has few.
+func findHeading(c *cobra.Command, f *pflag.Flag) string {
+	_, isTimeout := f.Value.(timeFlag)
+	switch {
+	case isTimeout:
+		return timeoutHeading
+	case slices.Contains(selectionFlags, f.Name):
+		return selectionHeading
+	case f.Name == "help" || c.Root().PersistentFlags().Lookup(f.Name) != nil:
+		return globalHeading
+	}
+	return ownHeading
+}
+
+// groupFlags returns the visible flags of a command by their headings.
+func groupFlags(c *cobra.Command) map[string][]*pflag.Flag {
+	groups := map[string][]*pflag.Flag{}
 	for _, flags := range []*pflag.FlagSet{c.LocalFlags(), c.InheritedFlags()} {
 		flags.VisitAll(func(f *pflag.Flag) {
-			if !f.Hidden && headingOf(f) == heading {
-				below.AddFlag(f)
+			if !f.Hidden {
+				heading := findHeading(c, f)
+				groups[heading] = append(groups[heading], f)
 			}
 		})
+	}
+	own := groups[ownHeading]
+	if len(own) <= manyFlags {
+		return groups
+	}
+	delete(groups, ownHeading)
+	for _, f := range own {
+		heading := findGroup(f.Name)
+		groups[heading] = append(groups[heading], f)
+	}
+	return groups
+}
+
+// flagsBelow returns the flags that the help of a command shows below a heading.
+func flagsBelow(c *cobra.Command, heading string) *pflag.FlagSet {
+	below := pflag.NewFlagSet(heading, pflag.ContinueOnError)
+	for _, f := range groupFlags(c)[heading] {
+		below.AddFlag(f)
 	}
 	return below
 }
@@ -90,7 +154,7 @@ func printUsage(c *cobra.Command) error {
 			section(t.title, listCommands(t.commands(c)))
 		}
 	}
-	for _, heading := range []string{ownHeading, timeoutHeading, selectionHeading, globalHeading} {
+	for _, heading := range listHeadings() {
 		section(heading, flagsBelow(c, heading).FlagUsages())
 	}
 	if isGroup(c) {
