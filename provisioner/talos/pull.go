@@ -133,10 +133,16 @@ func pullError(ctx context.Context, c *session, host, image string, err error) e
 		if err = rewriteStatus(err, redactorFor(ctx, c, image).clean); imageAbsent(s) {
 			return imageNotFound(host, image, status.Convert(err))
 		}
+		err = rewriteStatus(err, func(message string) string { return trimImage(message, image) })
 	}
 	return callError(ctx, "the pull of "+image, host, err)
 }
 
 func imageNotFound(host, image string, s *status.Status) error {
-	return fmt.Errorf("pulling %s on %s: the node returned: %s: %w; check its tag and schematic", image, host, s.Message(), ErrImageNotFound)
+	return fmt.Errorf("pulling %s on %s: the node returned: %s: %w; check its tag and schematic", image, host, trimImage(s.Message(), image), ErrImageNotFound)
+}
+
+// trimImage removes the name of an image from an error of containerd, each of whose layers repeats it.
+func trimImage(message, image string) string {
+	return strings.NewReplacer(` "`+image+`"`, "", ": "+image+": ", ": ").Replace(message)
 }

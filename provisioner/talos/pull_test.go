@@ -1,6 +1,7 @@
 package talos_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -66,6 +67,19 @@ func TestPullTellsAnImageThatIsNotThere(t *testing.T) {
 					t.Errorf("error = %q does not name the image", err)
 				}
 			})
+		}
+	}
+}
+
+func TestAFailedPullNamesItsImageOnce(t *testing.T) {
+	t.Parallel()
+	const layers = `failed to pull image "` + installer + `": failed to resolve reference "` + installer + `": ` + installer + ": "
+	for _, cause := range []string{"not found", "no such host"} {
+		n := newNode(t, "v1.13.9", noArgs)
+		n.registry.err = unknown(layers + cause)
+		err := n.admin(t).Pull(t.Context(), "127.0.0.1", installer, nil)
+		if !contains(err, cause) || strings.Count(err.Error(), installer) != 1 {
+			t.Errorf("error = %q, want the image once, and %q", err, cause)
 		}
 	}
 }

@@ -80,11 +80,15 @@ func (r *Runner) describePulls(failed map[string]*pullFailure) error {
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", subject, f.err))
 	}
+	err := fmt.Errorf("cluster %s: %w: %w: %w", r.o.Cluster, ErrParked, ErrPull, errors.Join(errs...))
+	if errors.Is(err, talos.ErrImageNotFound) { // it has its own hint
+		return err
+	}
 	hint := "check the version and the registry"
 	if r.o.Software == SoftwareTalos {
 		hint = "check the version, the schematic and the registry"
 	}
-	return fmt.Errorf("cluster %s: %w: %w: %w; %s", r.o.Cluster, ErrParked, ErrPull, errors.Join(errs...), hint)
+	return fmt.Errorf("%w; %s", err, hint)
 }
 
 // announcePulls publishes one event for each image, because a pull may take minutes in which no node changes its state.
