@@ -161,7 +161,8 @@ docs: ## Build the documentation into site/, and check every link of it (mkdocs 
 	$(LYCHEE) --root-dir '$(CURDIR)/site' --index-files index.html 'site/**/*.html'
 	$(STATIC) go run ./docs/site/check site
 
-screenshots: deps ## Pictures of the dashboard's pages with 0, 12 and 1,000 nodes, on a phone, a tablet and a laptop, into dist/screenshots/
+screenshots: deps ## The manual's pictures of the dashboard into docs/images/, and every page in three widths into dist/screenshots/
+	MANUAL_IMAGES='$(CURDIR)/docs/images' E2E=required go test -count=1 -run TestTheManualsPicturesComeFromARealDaemon ./e2e/dashboard
 	SCREENSHOTS='$(CURDIR)/dist/screenshots' E2E=required go test -count=1 -run TestNoPageIsWiderThanItsWindow ./e2e/dashboard
 
 bench: ## Run the benchmarks

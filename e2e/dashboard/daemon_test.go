@@ -2,6 +2,7 @@ package dashboard_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,6 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/e2e/programs"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -29,19 +29,25 @@ const (
 // daemon is a `provision serve` process for an emulated fleet.
 type daemon struct {
 	*web.Client
-	t     *testing.T
-	fleet *fleet.Fleet
-	url   string // of its dashboard
-	cmd   *exec.Cmd
-	log   bytes.Buffer
-	ended chan struct{}
+	t       *testing.T
+	fleet   *fleet.Fleet
+	url     string // of its dashboard
+	program string
+	cmd     *exec.Cmd
+	log     bytes.Buffer
+	ended   chan struct{}
 }
 
-// startDaemon starts a fleet and its daemon, and waits until the daemon leads.
-func startDaemon(t *testing.T, config fleet.Config) *daemon {
+// startDaemon starts a fleet and its daemon, which build compiles, and waits until the daemon leads.
+func startDaemon(t *testing.T, build func(name string) (string, error), config fleet.Config) *daemon {
 	t.Helper()
 	needs.Fleet(t)
-	config.Dir, config.Network = t.TempDir(), loopback.Reserve(t, 100, 249)
+	program, err := build("provision")
+	if err != nil {
+		t.Fatal(err)
+	}
+	config.Dir = cmp.Or(config.Dir, t.TempDir())
+	config.Network = loopback.Reserve(t, 100, 249)
 	f, err := fleet.Start(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +61,7 @@ func startDaemon(t *testing.T, config fleet.Config) *daemon {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &daemon{t: t, fleet: f, url: "http://" + net.JoinHostPort(host, "9090")}
+	d := &daemon{t: t, fleet: f, program: program, url: "http://" + net.JoinHostPort(host, "9090")}
 	d.configure(host)
 	if d.Client, err = web.NewClient(web.Endpoint{Socket: filepath.Join(config.Dir, "state", "run.sock")}); err != nil {
 		t.Fatal(err)
@@ -93,11 +99,7 @@ func (d *daemon) configure(host string) {
 // start starts the process and waits until it leads.
 func (d *daemon) start() {
 	d.t.Helper()
-	path, err := programs.Race("provision")
-	if err != nil {
-		d.t.Fatal(err)
-	}
-	d.cmd = exec.CommandContext(context.WithoutCancel(d.t.Context()), path, "serve", "--config", d.fleet.ConfigFile(), "--log-level", "debug")
+	d.cmd = exec.CommandContext(context.WithoutCancel(d.t.Context()), d.program, "serve", "--config", d.fleet.ConfigFile(), "--log-level", "debug")
 	d.log.Reset()
 	d.cmd.Stdout, d.cmd.Stderr = &d.log, &d.log
 	if err := d.cmd.Start(); err != nil {
@@ -140,10 +142,10 @@ func (d *daemon) stop() {
 	}
 }
 
-// begin starts a run of the cluster demo.
-func (d *daemon) begin() web.RunInfo {
+// begin starts a run of a cluster.
+func (d *daemon) begin(cluster string) web.RunInfo {
 	d.t.Helper()
-	r := web.RunRequest{Cluster: "demo"}
+	r := web.RunRequest{Cluster: cluster}
 	answer, err := d.Plan(d.t.Context(), r)
 	if err != nil {
 		d.t.Fatal(err)

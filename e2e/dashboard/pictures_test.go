@@ -45,8 +45,7 @@ var widths = []int64{375, 768, 1366}
 const tallest = 2400
 
 // Every page fits its window, and so does each table in it. `make screenshots` also writes pictures of all
-// pages to the folder SCREENSHOTS. The pictures in docs/images were then reduced with
-// pngquant --speed 1 --quality 60-90 --strip 64.
+// pages to the folder SCREENSHOTS.
 func TestNoPageIsWiderThanItsWindow(t *testing.T) {
 	folder := os.Getenv("SCREENSHOTS")
 	if folder != "" {

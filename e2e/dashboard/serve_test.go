@@ -13,6 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/e2e/programs"
 )
 
 // signIn signs in with a token and returns the status.
@@ -26,7 +27,7 @@ func (p *tab) signIn(url, token string) int {
 // use.
 func TestDashboardOfARealDaemon(t *testing.T) {
 	needs.Program(t, "chromium")
-	d := startDaemon(t, fleet.Config{
+	d := startDaemon(t, programs.Race, fleet.Config{
 		Nodes: 6,
 		Adjust: func(m *fleet.Machine) {
 			if m.Name == "node-02" {
@@ -102,7 +103,7 @@ func aRunIsFollowed(t *testing.T, d *daemon) {
 	value[bool](p, `(window.mark = true)`) // a page that is loaded again loses it
 	value[bool](p, `(document.querySelector('tr[data-node="demo/node-01"] a').focus(), true)`)
 	resume := d.fleet.PausePOST()
-	run := d.begin()
+	run := d.begin("demo")
 	row := func(node string) string {
 		return fmt.Sprintf(`document.querySelector('tr[data-node="demo/%s"]').innerText`, node)
 	}
