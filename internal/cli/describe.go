@@ -65,7 +65,7 @@ func (a *app) describeNode(ctx context.Context, name string, parts bool) error {
 		}
 		detail, err := d.Detail(ctx, cluster, node)
 		if r := detail.Record; r != nil {
-			r.State = s.labelsOf(d).of(ctx, r.Run, r.State)
+			r.State = s.labelsOf(d).of(ctx, r.Run, r.State, r.Message)
 		}
 		if err == nil {
 			detail.Condition, err = s.condition(ctx, d, cluster)

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -17,16 +18,24 @@ type stateLabels struct {
 
 	mu    sync.Mutex
 	kinds map[string]string // by run
+
+	entered map[turn]string // the first message in the current state; only the stream uses it
 }
 
+// turn is the part of one node in a run.
+type turn struct{ run, node string }
+
 func (s *session) labelsOf(d client) *stateLabels {
-	return &stateLabels{s: s, d: d, kinds: map[string]string{}}
+	return &stateLabels{s: s, d: d, kinds: map[string]string{}, entered: map[turn]string{}}
 }
 
 // of returns the label of a state in a run, or the state itself if the history does not have the run.
-func (l *stateLabels) of(ctx context.Context, run, state string) string {
-	if l.s.asJSON || !rollout.HasLabels(state) {
+func (l *stateLabels) of(ctx context.Context, run, state, message string) string {
+	if l.s.asJSON {
 		return state
+	}
+	if !rollout.HasLabels(state) {
+		return rollout.Kind{}.Label(state, message)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -42,20 +51,32 @@ func (l *stateLabels) of(ctx context.Context, run, state string) string {
 			l.kinds[past.ID] = past.Kind
 		}
 	}
-	return rollout.Of(l.kinds[run]).Label(state)
+	return rollout.Of(l.kinds[run]).Label(state, message)
 }
 
 func (l *stateLabels) nodes(ctx context.Context) ([]store.Node, error) {
 	nodes, err := l.d.Nodes(ctx, l.s.flags.cluster)
 	for i, n := range nodes {
-		nodes[i].State = l.of(ctx, n.Run, n.State)
+		nodes[i].State = l.of(ctx, n.Run, n.State, n.Message)
 	}
 	return nodes, err
 }
 
 func (l *stateLabels) streamEvents(ctx context.Context, o web.StreamOptions, visit func(web.Event) error) error {
 	return l.d.StreamEvents(ctx, o, func(e web.Event) error {
-		e.State, e.Previous = l.of(ctx, e.Run, e.State), l.of(ctx, e.Run, e.Previous)
+		e.Event = l.labelEvent(ctx, e.Event)
 		return visit(e)
 	})
+}
+
+// labelEvent keeps a label while the node stays in its state, because only the first message says how it got there.
+func (l *stateLabels) labelEvent(ctx context.Context, e store.Event) store.Event {
+	key := turn{e.Run, e.Node}
+	before := l.entered[key]
+	if e.State != e.Previous || e.State == string(lifecycle.Pending) { // a stopped node may wait for its turn again
+		l.entered[key] = e.Message
+	}
+	e.State = l.of(ctx, e.Run, e.State, l.entered[key])
+	e.Previous = l.of(ctx, e.Run, e.Previous, before)
+	return e
 }

@@ -71,7 +71,7 @@ func upgradeRows(p upgrade.Plan) []board.Node {
 		case upgrade.ActionExclude:
 			continue
 		case upgrade.ActionDone:
-			row.State, row.Message = kind.Label(string(upgrade.Upgraded)), "already runs "+p.Software.String()+" "+n.Version.String()
+			row.State, row.Message = kind.Label(string(upgrade.Upgraded), ""), "already runs "+p.Software.String()+" "+n.Version.String()
 			if !kind.Versioned() {
 				row.Message = "needs no " + kind.Noun
 			}

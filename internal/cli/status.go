@@ -34,8 +34,8 @@ It then shows three things for every node: its health at the daemon's last probe
 is in sync with the inventory, and the state in which its last job left it. Without a
 daemon, health and sync are Unknown.
 Below the table, it says what to do about each failure. It also gives
-each cluster's verdict, etcd size and warnings; of several clusters, it omits the healthy
-ones without warnings. It contacts no machine.
+each cluster's etcd size and warnings; of several clusters, it omits those
+without warnings. It contacts no machine.
 
 With -o wide, it also shows the machine, and how long machines of that model usually stay
 in the state. -o json omits nodes that have had no job; describe -o json has their health.

@@ -66,7 +66,7 @@ func (s *session) abandonUpgrade(ctx context.Context, d client, r web.UpgradeReq
 	say(s.out, "%s: the %s was abandoned.\n", result.Run, titleOf(result.Cluster, result.Software, result.Target))
 	for _, n := range result.Nodes {
 		if n.State != upgrade.Upgraded && n.State != upgrade.Held {
-			say(s.out, "%s was left in state %s (%s); check it\n", n.Node, rollout.Of(result.Software).Label(string(n.State)), n.Message)
+			say(s.out, "%s was left in state %s (%s); check it\n", n.Node, rollout.Of(result.Software).Label(string(n.State), n.Message), n.Message)
 		}
 		if n.Cordoned {
 			say(s.out, "%s stays cordoned: uncordon it with `kubectl uncordon %s`\n", n.Node, n.KubernetesName)

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/talos-provision/provision/internal/jobs/await"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
@@ -18,7 +19,7 @@ func (n *node) object() guard.Node {
 // cordon prevents new pods on the node.
 func cordon(ctx context.Context, n *node) (transition, error) {
 	if n.record.KubernetesName == "" {
-		return transition{State: Cordoned, Message: "it is neither cordoned nor drained"}, nil
+		return transition{State: Cordoned, Message: kinds.NotCordoned}, nil
 	}
 	err := n.enterStep(ctx, stepCordoning, "cordoning "+n.record.KubernetesName, func(r *Record) { r.Cordoned = true })
 	if err != nil {
@@ -39,7 +40,7 @@ func cordon(ctx context.Context, n *node) (transition, error) {
 // run one version and boot another (home-operations/tuppr#575).
 func drain(ctx context.Context, n *node) (transition, error) {
 	if n.record.KubernetesName == "" {
-		return transition{State: Drained, Message: "the drain was skipped"}, nil
+		return transition{State: Drained, Message: kinds.NotDrained}, nil
 	}
 	var message string
 	evict := func(ctx context.Context) (err error) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
@@ -162,5 +163,5 @@ func (n *node) giveBack(ctx context.Context, objection error) (transition, error
 	if !is || refused.Code != approval.CodeExcluded && !errors.Is(refused, ErrParked) {
 		n.stopped = objection
 	}
-	return transition{State: Pending, Message: "unchanged: " + objection.Error(), Change: func(r *Record) { r.Cordoned = false }}, nil
+	return transition{State: Pending, Message: kinds.GivenBack + objection.Error(), Change: func(r *Record) { r.Cordoned = false }}, nil
 }

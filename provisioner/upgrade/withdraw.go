@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 )
 
 // This file ends a run without completing it. Nothing here installs or reboots.
@@ -153,7 +154,7 @@ func (r *Runner) returnToService(ctx context.Context, s Survey, m Machine, resul
 	ours := m.Kubernetes != nil && m.Kubernetes.Ours
 	if r.run.Software == SoftwareKubernetes && m.Last.State == Verifying && !ours { // no repair can follow, whatever its health
 		n := &node{r: r, record: m.Last}
-		message := "its rollout has ended, but Kubernetes cannot be downgraded: it keeps " + m.Last.part() + ", so finish the upgrade to that version"
+		message := kinds.EndedHalfway + "Kubernetes cannot be downgraded: it keeps " + m.Last.part() + ", so finish the upgrade to that version"
 		return n.enter(ctx, transition{State: Pending, Message: message})
 	}
 	found := s.reasonsToStayCordoned(m)
@@ -224,7 +225,7 @@ func (r *Runner) closeRecord(ctx context.Context, m Machine) error {
 	}
 	switch {
 	case over:
-		return n.enter(ctx, transition{State: Pending, Message: "in service: its rollout has ended without it", Change: func(r *Record) { r.Cordoned = false }})
+		return n.enter(ctx, transition{State: Pending, Message: kinds.EndedWithout, Change: func(r *Record) { r.Cordoned = false }})
 	case last.Cordoned:
 		return n.update(ctx, func(r *Record) { r.Verdict, r.Error, r.Hint, r.Cordoned = last.Verdict, last.Error, last.Hint, false })
 	}

@@ -72,7 +72,7 @@ func (i item) line() string {
 	if backupTypes[e.State] != "" {
 		return plain(e.Cluster+": "+e.Message, e.Error)
 	}
-	return plain(fmt.Sprintf("%s is %s", e.Subject(), rollout.Of(i.kind).Label(news(e.Event))), why)
+	return plain(fmt.Sprintf("%s is %s", e.Subject(), rollout.Of(i.kind).Label(news(e.Event), e.Message)), why)
 }
 
 // lines returns the summary of a run, and the nodes that failed or were held.

@@ -2,7 +2,6 @@
 package rollout
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 )
@@ -78,7 +77,7 @@ var Kinds = []Kind{{
 	Upgrading: "Defragmenting", Upgraded: "Defragmented",
 }, {
 	Stored: "removal", Name: "removal", Command: "remove", Removes: true, OneNode: true, Software: "removal", Noun: "removal", Title: "removal from {cluster}",
-	Verb: "remove", Done: "removed", Cordon: "leaving the cluster", Finished: "has left the cluster",
+	Verb: "remove", Done: "removed", Cordon: "leaving the cluster", Finished: leftCluster,
 	Upgrading: "Removing", Upgraded: "Removed",
 }, {
 	Stored: "wipe", Name: "wipe", Command: "wipe", OneNode: true, Software: "wipe", Noun: "wipe", Title: "wipe of data disks in {cluster}",
@@ -100,40 +99,6 @@ func Find(name string) (kind Kind, known bool) {
 func Of[S ~string](name S) Kind {
 	kind, _ := Find(string(name))
 	return kind
-}
-
-// The stored node states that have labels.
-const (
-	upgrading = "Upgrading"
-	upgraded  = "Upgraded"
-)
-
-// HasLabels reports whether the label of a stored node state depends on the kind.
-func HasLabels(state string) bool { return state == upgrading || state == upgraded }
-
-// Label returns the word that people see for a stored node state. Every kind stores the states of an upgrade.
-func (k Kind) Label(state string) string {
-	switch state {
-	case upgrading:
-		return cmp.Or(k.Upgrading, state)
-	case upgraded:
-		return cmp.Or(k.Upgraded, state)
-	}
-	return state
-}
-
-// State is the inverse of Label.
-func State(label string) string {
-	for i := range Kinds {
-		switch label {
-		case "":
-		case Kinds[i].Upgrading:
-			return upgrading
-		case Kinds[i].Upgraded:
-			return upgraded
-		}
-	}
-	return label
 }
 
 // Ignores reports whether a flag only has an effect on other kinds.

@@ -55,7 +55,7 @@ func (n nodeRow) HeldByHold() bool {
 func (n nodeRow) State() string { return cmp.Or(n.record().State, noState) }
 
 // Job returns State as people see it.
-func (n nodeRow) Job() outcome { return jobState(n.jobKind, n.State()) }
+func (n nodeRow) Job() outcome { return jobState(n.jobKind, n.State(), n.record().Message) }
 
 // Message returns why the node failed, or what it does.
 func (n nodeRow) Message() string {

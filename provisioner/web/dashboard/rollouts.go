@@ -33,7 +33,7 @@ func rolloutNodes(u web.UpgradeInfo) []rolloutNode {
 	nodes := make([]rolloutNode, 0, len(u.Nodes)+len(waits))
 	for _, n := range u.Nodes {
 		if !waits[n.Node] {
-			nodes = append(nodes, rolloutNode{n, jobState(u.Software, n.State)})
+			nodes = append(nodes, rolloutNode{n, jobState(u.Software, n.State, n.Message)})
 		}
 	}
 	slices.SortStableFunc(nodes, func(a, b rolloutNode) int { return a.Since.Compare(b.Since) })

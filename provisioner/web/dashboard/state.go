@@ -137,6 +137,6 @@ func stateCounts(nodes []nodeRow) []stateCount {
 }
 
 // jobState returns a stored node state in the words of the kind of job that it belongs to.
-func jobState(kind, state string) outcome {
-	return outcome{groupOf(state), rollout.Of(kind).Label(state)}
+func jobState(kind, state, message string) outcome {
+	return outcome{groupOf(state), rollout.Of(kind).Label(state, message)}
 }

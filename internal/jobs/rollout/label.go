@@ -1,0 +1,71 @@
+package rollout
+
+import (
+	"cmp"
+	"strings"
+)
+
+// The stored node states whose labels depend on the kind.
+const (
+	upgrading = "Upgrading"
+	upgraded  = "Upgraded"
+)
+
+// These begin the messages of a node that enters a stored state without what its name says.
+const (
+	NotCordoned  = "it is neither cordoned nor drained"
+	NotDrained   = "its pods stay where they are"
+	GivenBack    = "unchanged: "
+	EndedWithout = "in service: its rollout has ended without it"
+	EndedHalfway = "its rollout has ended, but "
+	leftCluster  = "has left the cluster"
+)
+
+// outcomes name what has happened in a stored state. The states are a released format, so only the message tells.
+var outcomes = []struct{ state, messagePrefix, label string }{
+	{"Cordoned", NotCordoned, "Proceeding"},
+	{"Drained", NotDrained, "Undrained"},
+	{"Uncordoned", "", "Verified"}, // also a node that was never cordoned gets here
+	{"Pending", GivenBack, "Stopped"},
+	{"Pending", EndedWithout, "Stopped"},
+	{"Pending", EndedHalfway, "Stopped"},
+	{"Pending", leftCluster, "Removed"},
+}
+
+// HasLabels reports whether the label of a stored node state depends on the kind.
+func HasLabels(state string) bool { return state == upgrading || state == upgraded }
+
+// Label returns the word that people see for a stored node state with its message. Every kind stores the states of an upgrade.
+func (k Kind) Label(state, message string) string {
+	switch state {
+	case upgrading:
+		return cmp.Or(k.Upgrading, state)
+	case upgraded:
+		return cmp.Or(k.Upgraded, state)
+	}
+	for _, o := range outcomes {
+		if o.state == state && strings.HasPrefix(message, o.messagePrefix) {
+			return o.label
+		}
+	}
+	return state
+}
+
+// State returns the stored state that a label counts as.
+func State(label string) string {
+	for i := range Kinds {
+		switch label {
+		case "":
+		case Kinds[i].Upgrading:
+			return upgrading
+		case Kinds[i].Upgraded:
+			return upgraded
+		}
+	}
+	for _, o := range outcomes {
+		if o.label == label {
+			return o.state
+		}
+	}
+	return label
+}

@@ -1,0 +1,23 @@
+package rollout
+
+import "testing"
+
+func TestALabelSaysWhatHappened(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ kind, state, message, label, countsAs string }{
+		{"talos", "Cordoned", "cordoned", "Cordoned", "Cordoned"},
+		{"removal", "Cordoned", NotCordoned, "Proceeding", "Cordoned"},
+		{"reboot", "Drained", NotDrained, "Undrained", "Drained"},
+		{"config", "Uncordoned", "the change is confirmed", "Verified", "Uncordoned"},
+		{"config", "Upgraded", "", "Applied", "Upgraded"},
+		{"config", "Pending", "waiting", "Pending", "Pending"},
+		{"config", "Pending", EndedWithout, "Stopped", "Pending"},
+		{"talos", "Pending", GivenBack + "it is excluded", "Stopped", "Pending"},
+		{"removal", "Pending", Of("removal").Finished, "Removed", "Upgraded"},
+	} {
+		label := Of(c.kind).Label(c.state, c.message)
+		if label != c.label || State(label) != c.countsAs {
+			t.Errorf("%+v: the label is %s, and counts as %s", c, label, State(label))
+		}
+	}
+}
