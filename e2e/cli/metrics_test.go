@@ -397,7 +397,11 @@ func checkMetricsTable(t *testing.T, s scraped) {
 	table.WriteString(metricsHead)
 	for _, name := range slices.Sorted(maps.Keys(s.help)) {
 		if strings.HasPrefix(name, "provision_") {
-			fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", name, s.kind[name], strings.Join(slices.Sorted(maps.Keys(labels[name])), ", "), s.help[name])
+			names := strings.Join(slices.Sorted(maps.Keys(labels[name])), ", ")
+			if names == "" {
+				names = "none"
+			}
+			fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", name, s.kind[name], names, s.help[name])
 		}
 	}
 	old := textOf(t, metricsReference)

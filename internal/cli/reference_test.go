@@ -64,11 +64,11 @@ func TestTheReferenceOfTheCommandLineIsThatOfTheProgram(t *testing.T) {
 func referencePages(root *cobra.Command) map[string]string {
 	pages := map[string]string{}
 	var index strings.Builder
-	index.WriteString("# Commands\n\n`--help` and the manual page of each command have the same texts.\n\n| command | what it does |\n| --- | --- |\n")
+	index.WriteString("# Commands\n\n`--help` and the manual page of each command have the same texts.\n")
 	for _, topic := range topics {
 		var page strings.Builder
 		fmt.Fprintf(&page, "# %s\n\n[Commands](index.md) explains how to name clusters and nodes, and the flags that commands share.\n", topic.title)
-		fmt.Fprintf(&index, "| **[%s](%s.md)** | |\n", topic.title, topic.page)
+		fmt.Fprintf(&index, "\n**[%s](%s.md)**\n\n| command | what it does |\n| --- | --- |\n", topic.title, topic.page)
 		for _, top := range topic.commands(root) {
 			fmt.Fprintf(&index, "| [`%s`](%s.md#%s) | %s |\n", top.CommandPath(), topic.page, pageName(top), top.Short)
 			for _, c := range documented(top) {

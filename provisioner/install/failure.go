@@ -65,6 +65,8 @@ const (
 	CauseInternal          Cause = "internal"                      // provision has a bug
 )
 
+const bootPortHint = "check that a port of the node is in the provisioning network, untagged, with portfast, and that its BIOS has network boot enabled for this port"
+
 // hints has what a person can do next, for each cause.
 var hints = map[Cause]string{
 	CauseIdentity:          "fix the serials in the inventory or the cabling, then run `provision plan` again",

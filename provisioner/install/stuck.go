@@ -90,7 +90,6 @@ func (n *node) knownMACs() []string {
 }
 
 const (
-	bootPortHint    = "check that a port of the node is in the provisioning network, untagged, with portfast, and that its BIOS has network boot enabled for this port"
 	otherServerHint = "look for its MAC in the log of your DHCP server, which must name this host and the boot file; check that its port is in that network, " +
 		"that its BIOS has network boot enabled, and that this host's firewall allows TFTP (UDP port 69) and HTTP"
 	firmwareHint = `if the console shows "Direct firmware load" or no link, the image lacks the driver or firmware of its NIC: ` +

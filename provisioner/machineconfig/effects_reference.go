@@ -68,9 +68,10 @@ func writeRules(page *strings.Builder, belongs func(rule) bool) {
 		if r.restarts != "" {
 			r.note = "On a change, " + r.restarts + "."
 		}
-		cells := []string{"`" + strings.ReplaceAll(r.keys, " ", "`, `") + "`", cmp.Or(r.when, &condition{}).text, r.note, strings.Join(links, ", ")}
+		when := cmp.Or(r.when, &condition{text: "-"})
+		cells := []string{"`" + strings.ReplaceAll(r.keys, " ", "`, `") + "`", when.text, cmp.Or(r.note, "-"), strings.Join(links, ", ")}
 		if r.breaks == nil {
-			cells = slices.Insert(cells, 2, string(r.observer), map[bool]string{true: "yes"}[r.quick])
+			cells = slices.Insert(cells, 2, string(r.observer), map[bool]string{true: "yes", false: "no"}[r.quick])
 		}
 		writeCells(page, cells)
 	}

@@ -24,7 +24,7 @@ For usage, see [{{ .Page }}](../{{ .Page }}).
 
 | key | default | meaning |
 | --- | --- | --- |
-{{ range .Keys }}| ` + "`{{ .Name }}` | {{ with .Default }}`{{ . }}` {{ end }}" + `| {{ .Meaning }} |
+{{ range .Keys }}| ` + "`{{ .Name }}` | {{ with .Default }}`{{ . }}` {{ else }}- {{ end }}" + `| {{ .Meaning }} |
 {{ end }}{{ end }}`
 
 // section is a heading of the page, with its keys and the page of the manual that explains them.

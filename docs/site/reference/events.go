@@ -56,6 +56,9 @@ See also the [state transitions](moves.md).
 | --- | --- |
 {{ range .Upgrade }}| ` + "`{{ .Value }}`" + ` | {{ .Comment }} |
 {{ end }}
+JSON always has these states. Output for people names what happened: Uncordoned is shown as Verified, a skipped cordon as
+Proceeding, a skipped drain as Undrained, and a turn that was given up as Stopped.
+
 A node that fails during a rollout has a [verdict](rollouts.md#verdicts).
 
 ## etcd backup events
@@ -73,7 +76,7 @@ have a more precise one.
 
 | cause | meaning | hint |
 | --- | --- | --- |
-{{ range .Causes }}| ` + "`{{ .Value }}`" + ` | {{ .Meaning }} | {{ index .Cells 0 }} |
+{{ range .Causes }}| ` + "`{{ .Value }}`" + ` | {{ .Meaning }} | {{ .Remedy }} |
 {{ end }}
 ## DHCP problems
 

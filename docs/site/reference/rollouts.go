@@ -3,6 +3,8 @@ package reference
 import (
 	"errors"
 	"path/filepath"
+
+	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 const rolloutsPage = `# Rollout reasons and verdicts
@@ -19,7 +21,7 @@ nodes continue, and the exit status is 3. A [removal](../nodes.md#hold-a-node) h
 
 | reason | blocks | meaning | fix |
 | --- | --- | --- | --- |
-{{ range .Reasons }}| ` + "`{{ .Value }}`" + ` | {{ index $.Scopes (index .Cells 0) }} | {{ .Meaning }} | {{ index .Cells 1 }} |
+{{ range .Reasons }}| ` + "`{{ .Value }}`" + ` | {{ index $.Blocks .Value }} | {{ .Meaning }} | {{ .Remedy }} |
 {{ end }}
 ## Verdicts
 
@@ -27,18 +29,25 @@ A verdict is the rollout's outcome for one node. Every verdict except the first 
 
 | verdict | meaning | fix |
 | --- | --- | --- |
-{{ range .Verdicts }}| ` + "`{{ .Value }}`" + ` | {{ .Meaning }} | {{ with .Cells }}{{ index . 0 }}{{ else }}nothing{{ end }} |
+{{ range .Verdicts }}| ` + "`{{ .Value }}`" + ` | {{ .Meaning }} | {{ or .Remedy "nothing" }} |
 {{ end }}`
 
 // rollouts returns the page about reasons and verdicts, from the sources below root.
 func rollouts(root string) ([]byte, error) {
-	reasons, errReasons := terms(filepath.Join(root, "provisioner/upgrade/reason.go"), "Code", "reasons")
+	reasons, errReasons := terms(filepath.Join(root, "provisioner/upgrade/reason.go"), "Code", "")
 	verdicts, errVerdicts := terms(filepath.Join(root, "provisioner/upgrade/verdict.go"), "Verdict", "remedies", "upgraded")
 	if err := errors.Join(errReasons, errVerdicts); err != nil {
 		return nil, err
 	}
+	scopes := map[upgrade.Scope]string{upgrade.ScopeRun: "the run", upgrade.ScopeNode: "the node", upgrade.ScopeNote: "nothing"}
+	blocks := map[string]string{}
+	for i, reason := range reasons {
+		finding := upgrade.Find(upgrade.Code(reason.Value), "", "")
+		reasons[i].Remedy = oneLine(finding.Hint)
+		blocks[reason.Value] = scopes[finding.Blocks]
+	}
 	return fill("rollouts", rolloutsPage, struct {
 		Reasons, Verdicts []term
-		Scopes            map[string]string
-	}{reasons, verdicts, map[string]string{"ScopeRun": "the run", "ScopeNode": "the node", "ScopeNote": "nothing"}})
+		Blocks            map[string]string
+	}{reasons, verdicts, blocks})
 }

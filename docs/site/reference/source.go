@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"reflect"
 	"regexp"
 	"strconv"
@@ -55,60 +56,53 @@ func Constants(file, typeName string) ([]Constant, error) {
 	return all, nil
 }
 
-// Texts returns a map of a Go file that has constants as keys and texts as values.
+// Texts returns a map of a Go file that has constants as keys. A value is a text, or a struct that begins with one.
 func Texts(file, variable string) (map[string]string, error) {
-	rows, err := rowsOf(file, variable)
-	if err != nil {
-		return nil, err
-	}
-	all := make(map[string]string, len(rows))
-	for name, cells := range rows {
-		all[name] = cells[0]
-	}
-	return all, nil
-}
-
-// rowsOf returns a map of a Go file that has constants as keys. A value is a text, or a struct of texts and constants.
-func rowsOf(file, variable string) (map[string][]string, error) {
 	specs, err := declarations[*ast.ValueSpec](file)
 	if err != nil {
 		return nil, err
 	}
-	all := map[string][]string{}
+	values := map[string]ast.Expr{}
 	for _, spec := range specs {
-		if spec.Names[0].Name != variable {
-			continue
-		}
-		for node := range ast.Preorder(spec) {
-			pair, isPair := node.(*ast.KeyValueExpr)
-			if !isPair {
-				continue
-			}
-			key, isName := pair.Key.(*ast.Ident)
-			if cells := cellsOf(pair.Value); isName && cells != nil {
-				all[key.Name] = cells
-			}
+		if len(spec.Values) == 1 {
+			values[spec.Names[0].Name] = spec.Values[0]
 		}
 	}
-	if len(all) == 0 {
+	table, found := values[variable].(*ast.CompositeLit)
+	if !found {
 		return nil, fmt.Errorf("%s declares no map %s: has it moved?", file, variable)
+	}
+	all := map[string]string{}
+	for _, element := range table.Elts {
+		pair, isPair := element.(*ast.KeyValueExpr)
+		if !isPair {
+			return nil, fmt.Errorf("%s of %s is not a map", variable, file)
+		}
+		name := types.ExprString(pair.Key)
+		text, isText := evaluateText(pair.Value, values)
+		if !isText {
+			return nil, fmt.Errorf("cannot read %s[%s] in %s: use only literals and constants of that file", variable, name, file)
+		}
+		all[name] = text
 	}
 	return all, nil
 }
 
-// cellsOf returns the texts and the names in an expression, in order.
-func cellsOf(expr ast.Expr) (cells []string) {
-	for node := range ast.Preorder(expr) {
-		switch node := node.(type) {
-		case *ast.Ident:
-			cells = append(cells, node.Name)
-		case *ast.BasicLit:
-			if text, isText := textOf(node); isText {
-				cells = append(cells, text)
-			}
+// evaluateText returns the value of a sum of literals and named values, or false if any part is something else.
+func evaluateText(expr ast.Expr, values map[string]ast.Expr) (string, bool) {
+	switch e := expr.(type) {
+	case *ast.Ident:
+		return evaluateText(values[e.Name], values)
+	case *ast.BinaryExpr:
+		left, hasLeft := evaluateText(e.X, values)
+		right, hasRight := evaluateText(e.Y, values)
+		return left + right, hasLeft && hasRight
+	case *ast.CompositeLit:
+		if len(e.Elts) > 0 {
+			return evaluateText(e.Elts[0], values)
 		}
 	}
-	return cells
+	return textOf(expr)
 }
 
 // textOf returns the value of a string literal, or false for any other expression.

@@ -9,20 +9,19 @@ import (
 
 // term is a word that the program prints, and that users look up.
 type term struct {
-	Value, Meaning string
-	Cells          []string // its row in the code's table
+	Value, Meaning, Remedy string
 }
 
-// terms returns the constants of a type, which their comments explain, with their rows in a map of the same file.
-// Each needs a row, unless table is empty or its value is among the exceptions.
+// terms returns the constants of a type, which their comments explain, with their remedies in a map of the same file.
+// Each needs one, unless table is empty or its value is among the exceptions.
 func terms(file, typeName, table string, exceptions ...string) ([]term, error) {
 	constants, err := Constants(file, typeName)
 	if err != nil {
 		return nil, err
 	}
-	var rows map[string][]string
+	var remedies map[string]string
 	if table != "" {
-		if rows, err = rowsOf(file, table); err != nil {
+		if remedies, err = Texts(file, table); err != nil {
 			return nil, err
 		}
 	}
@@ -31,14 +30,10 @@ func terms(file, typeName, table string, exceptions ...string) ([]term, error) {
 		if c.Comment == "" {
 			return nil, fmt.Errorf("%s does not explain %s: say what it means in a comment at the end of its line", file, c.Name)
 		}
-		if table != "" && rows[c.Name] == nil && !slices.Contains(exceptions, c.Value) {
+		if table != "" && remedies[c.Name] == "" && !slices.Contains(exceptions, c.Value) {
 			return nil, fmt.Errorf("%s has no remedy for %s: add it to %s", file, c.Name, table)
 		}
-		t := term{Value: c.Value, Meaning: oneLine(c.Comment)}
-		for _, cell := range rows[c.Name] {
-			t.Cells = append(t.Cells, oneLine(cell))
-		}
-		all = append(all, t)
+		all = append(all, term{c.Value, oneLine(c.Comment), oneLine(remedies[c.Name])})
 	}
 	return all, nil
 }
