@@ -22,7 +22,6 @@ var rules = []rule{
 
 	{page: "docs/operations.md", match: re(`sudo (cp|chown|chmod|systemctl) .*|cd /etc/provision|sudo provision status`), way: elsewhere, by: "TestTheManualLeadsFromTheFolderOfInitToTheService"},
 
-
 	// Targets of the Makefile: make itself proves that they exist, and tests prove what they do.
 	{page: "docs/reference/machine-configs.md", match: re(`provision config .*`), way: elsewhere, by: "TestAChangedPatchIsSeenEverywhereAndThenApplied"},
 	{match: re(`make build`), way: executed},
@@ -112,7 +111,6 @@ n=` + firstAddress + ` && talosctl --talosconfig configs/k8s-prod/talosconfig -e
 	{match: re(`openssl rand -hex 32 > /etc/provision/read\.token`), way: executed, before: `mkdir -p etc`, after: `grep -Eq '^[0-9a-f]{64}$' etc/read.token`},
 	{match: re(`echo "whsec_\$\(openssl rand -base64 32\)" > /etc/provision/webhook\.secret`), way: executed, before: `mkdir -p etc`, after: `grep -q '^whsec_.' etc/webhook.secret`},
 	{match: re(`cd provision`), way: executed, before: "mkdir -p provision"},
-
 
 	// The quickstart has its own fleet in its own network.
 	{page: "docs/quickstart.md", match: re(`fleetsim --dir \.demo --cluster k8s-prod --nodes 4`), way: executed, as: `mkdir -p .demo; ${0} -network {{second}} & echo $$! > fleetsim.pid

@@ -130,7 +130,7 @@ func FuzzMigration(f *testing.F) {
 			t.Errorf("no key has moved, and the text is now %q", got.Text)
 		}
 		if err == nil && !strings.Contains(text, "__action") && strings.Contains(got.Text+got.ControlPlane, "__action") {
-			t.Errorf("a placeholder is left in %q", got)
+			t.Errorf("a placeholder is left in %+v", got)
 		}
 	})
 }

@@ -80,14 +80,14 @@ func (n *node) hasLayersByRole() bool {
 // admit adds a made-up node, unless one with the same layers was tried. If its config cannot be rendered, for example for a
 // value that only its own file would have, its patches are noted as unproven.
 func (c *cluster) admit(n *node, tried map[string]bool) {
-	layers := []string{n.MachineType()}
+	layers := make([]string, 0, len(n.references()))
 	var files []machineconfig.Location
 	for _, r := range n.references() {
 		layer, _ := c.source.Locate(n.Node, r) // rendering reports the errors
 		found, _ := c.source.Expand(n.Node, r)
 		layers, files = append(layers, identify(layer)), append(files, found...)
 	}
-	key := strings.Join(layers, "\n")
+	key := n.MachineType() + strings.Join(layers, "\n")
 	if tried[key] {
 		return
 	}
