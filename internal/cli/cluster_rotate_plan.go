@@ -307,7 +307,7 @@ func (j *rotationJob) tellPlan() error {
 		if len(leak.Contains) == len(rotation.Secrets) {
 			contains = "all secrets"
 		}
-		say(out, "A leaked %s depends on %s%s. Still valid afterwards: %s.\n", leak.File, contains,
+		say(out, "A leaked %s is made useless by replacing %s%s. Still valid afterwards: %s.\n", leak.File, contains,
 			strings.TrimSuffix("; "+leak.Note, "; "), cmp.Or(strings.Join(leak.StaysValid, ", "), "nothing"))
 	}
 	if p.RestartsPods {
@@ -315,7 +315,7 @@ func (j *rotationJob) tellPlan() error {
 			"They lose their emptyDir data. Bare pods and the pods of Jobs are only listed.\n")
 	}
 	if slices.Contains(p.names(), rotation.TrustdToken) && (p.Passes[0] == rotation.Accept || p.Reverts) {
-		say(out, "\nThe control planes get the trustd token first. From then until its own turn, a worker must not reboot or wait for 12 hours: it would lose its Talos API.\n")
+		say(out, "\nThe control planes get the trustd token first. A worker loses its Talos API if it reboots before its own turn, or if that turn takes more than 12 hours to come.\n")
 	}
 	if len(p.StalePods) > 0 {
 		say(out, "\nThese pods started before the switch, and may still hold the old secrets: %s\n", strings.Join(p.StalePods, ", "))

@@ -46,7 +46,7 @@ Rollouts and missing secrets do not change the status.`,
 		},
 	}
 	c.Flags().StringVar(&commit, "commit", "", "let the daemon plan this commit, the full hash of a branch's head on its remote")
-	c.Flags().StringVar(&a.flags.until, "until", "", "plan a run with this --until")
+	c.Flags().StringVar(&a.flags.until, "until", "", "plan the installation only up to this stage: maintenance, configured, installed or ready")
 	c.Flags().StringVar(&a.flags.reinstall, "reinstall", "", "plan a run with this --reinstall")
 	c.Flags().BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "plan a run with --accept-data-loss")
 	c.Flags().StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", "plan a run with this --wipe-volumes")

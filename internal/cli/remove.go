@@ -157,7 +157,7 @@ func (j *removalJob) report() error {
 	}
 	say(j.s.errOut, "%s has left %s\n", j.ended.Node, j.ended.Cluster)
 	if j.ended.Remains != "" {
-		say(j.s.errOut, "  -> %s, and commit that. It cannot be installed until then.\n", j.ended.Remains)
+		say(j.s.errOut, "  -> %s, or delete the node's file, and commit that. Until then, a hold keeps the machine from being installed again.\n", j.ended.Remains)
 	}
 	if j.request.ToMaintenance {
 		say(j.s.errOut, "  -> it is waiting in maintenance mode. To reinstall it: %s\n", j.planned.Next)

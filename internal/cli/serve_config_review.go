@@ -46,7 +46,7 @@ func (d *daemonSetup) review(ctx context.Context) error {
 		say(d.errOut, "warning: %s\n", text)
 	}
 	if key, err := sops.KeyFile(); err == nil && d.needed(d.workdir).UsesSops() {
-		say(d.errOut, "The daemon needs sops and the age key. Under sudo it finds yours. For the service, run:\n  sudo install -D -m 600 -o provision %s %s\n", shellWord(key), serviceKey)
+		say(d.errOut, "The daemon needs sops and the age key. Under sudo it finds one in your ~/.config/sops/age. For the service, run:\n  sudo install -D -m 600 -o provision %s %s\n", shellWord(key), serviceKey)
 	}
 	if len(errs) > 0 {
 		return &statusError{exitFailed, strings.Join(errs, "\n")}

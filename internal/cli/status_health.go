@@ -74,7 +74,7 @@ func (n heldNode) summary() string {
 // printUnprobed says why the health of all nodes is unknown, if no daemon probes them.
 func printUnprobed(w io.Writer, nodes []heldNode) {
 	if len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n heldNode) bool { return n.Health.Reason != web.ReasonNotProbed }) {
-		say(w, "\nThe health of each node is unknown: %s. `provision cluster health CLUSTER` checks it now.\n", nodes[0].Health.Message)
+		say(w, "\nThe health of each node is unknown: %s. `provision cluster health CLUSTER` checks it now, and `provision plan` shows what is left to do.\n", nodes[0].Health.Message)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
@@ -44,7 +45,7 @@ func (s *session) tellUpgradePlan(plan upgrade.Plan) error {
 			sayList(s.out, foldNames(g.names), strings.Split(g.key, "\n"))
 		}
 	}
-	for _, f := range plan.All() {
+	for _, f := range foldFindings(plan.All()) {
 		say(s.out, "\n%s\n", f)
 	}
 	for _, note := range planNotes(plan) {
@@ -63,6 +64,25 @@ func (s *session) tellUpgradePlan(plan upgrade.Plan) error {
 	return err
 }
 
+// foldFindings makes one finding of those that differ only in their node.
+func foldFindings(findings []upgrade.Finding) (folded []upgrade.Finding) {
+	nodes := map[upgrade.Finding][]string{}
+	for _, f := range findings {
+		node := f.Node
+		f.Node = ""
+		if !slices.Contains(folded, f) {
+			folded = append(folded, f)
+		}
+		if node != "" && !slices.Contains(nodes[f], node) {
+			nodes[f] = append(nodes[f], node)
+		}
+	}
+	for i, f := range folded {
+		folded[i].Node = wording.FoldNames(nodes[f])
+	}
+	return folded
+}
+
 // planNotes says how long a rollout takes, and whether it takes a snapshot.
 func planNotes(plan upgrade.Plan) []string {
 	var notes []string
@@ -70,7 +90,7 @@ func planNotes(plan upgrade.Plan) []string {
 		notes = append(notes, "No further node will start: "+plan.Withdrawn+".")
 	}
 	if plan.Reboots > 0 {
-		notes = append(notes, fmt.Sprintf("Reboots: %d. At five minutes each, they take about %s; --max-unavailable lets several workers go at the same time.",
+		notes = append(notes, fmt.Sprintf("Reboots: %d. At five minutes each, the rollout takes about %s; --max-unavailable lets several workers go at the same time.",
 			plan.Reboots, minutesText(plan.EstimatedMinutes)))
 	}
 	switch {

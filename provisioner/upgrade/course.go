@@ -145,5 +145,9 @@ func (n *node) awaitFit(ctx context.Context) error {
 
 // upgraded returns the transition that ends the work on a node, at least until the next stop.
 func (n *node) upgraded() transition {
-	return transition{State: Upgraded, Message: n.record.fill(n.r.o.Software.kind().Finished), Change: func(r *Record) { r.Verdict = VerdictUpgraded }}
+	message := n.r.o.Software.kind().Finished
+	if n.r.o.Software == SoftwareTalos && n.record.Target.Compare(n.record.From) < 0 {
+		message = "downgraded from {from} to {to}"
+	}
+	return transition{State: Upgraded, Message: n.record.fill(message), Change: func(r *Record) { r.Verdict = VerdictUpgraded }}
 }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -57,7 +58,13 @@ func (r *Runner) PullAhead(ctx context.Context, pulls []Pull) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("cluster %s: interrupted: %w", r.o.Cluster, ctx.Err())
 	}
-	return r.describePulls(failed)
+	err := r.describePulls(failed)
+	if err == nil {
+		return nil
+	}
+	// Otherwise the last event would say that the pull goes on.
+	ended := store.Event{Run: r.runID(), Cluster: r.o.Cluster, State: string(Pending), Message: kinds.PullFailed}
+	return errors.Join(err, r.publish(ctx, ended))
 }
 
 // pullFailure has the nodes that cannot pull one image, and the first of their errors.

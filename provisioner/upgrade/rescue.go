@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -20,6 +21,9 @@ func (n *node) rescue(ctx context.Context, seen talos.Running) (transition, erro
 		return transition{}, Failure(VerdictGone, "it did not come back, and its BMC does not respond: %w", err)
 	case n.record.Rescued:
 		return transition{}, Failure(VerdictGone, "it did not come back, even after a power cycle; its power is %s: %w", power, seen.Err)
+	case !n.r.o.BMCRescue && power == "Off": // the error of the connection would only guess
+		return transition{}, Failure(VerdictGone, "it did not come back, because it is powered off: run `%s`",
+			wording.Command("provision", "bmc", "power", "on", "--cluster", n.r.o.Cluster, "--node", n.record.Node))
 	case !n.r.o.BMCRescue:
 		return transition{}, Failure(VerdictGone, "it did not come back; its power is %s: %w", power, seen.Err)
 	}

@@ -22,7 +22,7 @@ func TestABadTagParksTheRunWithNothingTouched(t *testing.T) {
 		if !errors.Is(err, upgrade.ErrParked) || !errors.Is(err, upgrade.ErrPull) {
 			t.Fatal(err)
 		}
-		if len(w.events) != 1 || len(w.told("", ":v1.13.9")) != 1 || w.run.ID != "" || len(w.pulls) != 5 {
+		if len(w.events) != 2 || len(w.told("", "cannot be pulled")) != 1 || len(w.told("", ":v1.13.9")) != 1 || w.run.ID != "" || len(w.pulls) != 5 {
 			t.Error("something was touched:", w.events, w.run, w.pulls)
 		}
 	})

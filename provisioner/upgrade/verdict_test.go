@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -176,5 +177,24 @@ func TestANodeThatTellsItsUUIDInTheOtherByteOrderIsStillItself(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.upgradedTo("v1.13.9")
+	})
+}
+
+// poweredOff reports every machine as off.
+type poweredOff struct{ *world }
+
+func (poweredOff) PowerState(context.Context, string) (string, error) { return "Off", nil }
+
+func TestANodeThatIsOffGetsTheCommandThatPowersItOn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 2, "v1.13.4")
+		w.boxes["w-1"].fault = hangs
+		o := w.options("v1.13.9")
+		o.BMC = poweredOff{w}
+		_, err := w.upgrade(o)
+		if got := w.records["w-1"].Error; !errors.Is(err, upgrade.ErrFailed) || !strings.Contains(got, "provision bmc power on --cluster "+o.Cluster+" --node w-1") {
+			t.Errorf("%v: %s", err, got)
+		}
 	})
 }

@@ -124,6 +124,10 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 		"a canary version": {
 			needs(web.Rollout{Selection: "n1"}), summary{web.ConditionOutOfSync, []string{web.BlockerOutOfSync}, "provision upgrade --cluster prod --node n1 --stops"},
 		},
+		"a breaking change": {
+			needs(web.Rollout{Kind: "config", Findings: []web.Obstacle{{Code: "config-breaking"}}}),
+			summary{web.ConditionBlocked, []string{web.BlockerRolloutBlocked}, "provision config diff --cluster prod"},
+		},
 		"a downgrade": {
 			needs(web.Rollout{Automatic: true, Findings: []web.Obstacle{{Code: "downgrade"}}}),
 			summary{web.ConditionBlocked, []string{web.BlockerRolloutBlocked}, "provision upgrade --cluster prod --stops --downgrade"},

@@ -200,6 +200,8 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 				b.Hint, b.Command = "wait until the machine may be changed again", f.command("release "+wording.FoldNames(o.Nodes))
 			case upgrade.CodeConfigInvalid:
 				b.Command = "provision inventory validate"
+			case upgrade.CodeConfigBreaking: // its hint has the command that accepts the change, which nobody should run unseen
+				b.Command = f.command("config diff")
 			case upgrade.CodeConfigUndone:
 				b.Command = rollout.ResumeCommand(f.Cluster)
 			case upgrade.CodeConfigForbidden:

@@ -18,6 +18,7 @@ const (
 	GivenBack    = "unchanged: "
 	EndedWithout = "in service: its rollout has ended without it"
 	EndedHalfway = "its rollout has ended, but "
+	PullFailed   = "an image cannot be pulled, so no further node is changed"
 	leftCluster  = "has left the cluster"
 )
 
@@ -29,6 +30,7 @@ var outcomes = []struct{ state, messagePrefix, label string }{
 	{"Pending", GivenBack, "Stopped"},
 	{"Pending", EndedWithout, "Stopped"},
 	{"Pending", EndedHalfway, "Stopped"},
+	{"Pending", PullFailed, "Stopped"},
 	{"Pending", leftCluster, "Removed"},
 }
 
