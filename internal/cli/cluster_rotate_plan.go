@@ -307,7 +307,7 @@ func (j *rotationJob) tellPlan() error {
 		if len(leak.Contains) == len(rotation.Secrets) {
 			contains = "all secrets"
 		}
-		say(out, "A leaked %s is made useless by replacing %s%s. Still valid afterwards: %s.\n", leak.File, contains,
+		say(out, "A leaked %s gives access through %s%s. Still valid after this rotation: %s.\n", leak.File, contains,
 			strings.TrimSuffix("; "+leak.Note, "; "), cmp.Or(strings.Join(leak.StaysValid, ", "), "nothing"))
 	}
 	if p.RestartsPods {
