@@ -75,8 +75,8 @@ func TestUpgradeTouchesNothingWhenAnInstallerCannotBePulled(t *testing.T) {
 	s := faulty(t, func(m *fleet.Machine) { m.Faults.PullFails = true })
 	r, events := s.run("--single-node")
 	r.says(t, exitFailed, "image cannot be pulled", "node-02")
-	if len(events) != 1 || events[0].Node != "" || !strings.Contains(events[0].Message, ":"+after+" on node-[01-02]") {
-		t.Errorf("want only the event of the pull: %+v", events)
+	if len(events) != 2 || events[0].Node+events[1].Node != "" || !strings.Contains(events[0].Message, ":"+after+" on node-[01-02]") {
+		t.Errorf("want only the events of the pull and its failure: %+v", events)
 	}
 	if diff := cmp.Diff(s.each(1), s.boots()); diff != "" {
 		t.Errorf("boots (-want +got):\n%s", diff)
