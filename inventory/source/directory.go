@@ -115,6 +115,9 @@ func (d *directory) digest(ctx context.Context, watched *watched) (string, error
 		real = watched.begin(d.folder)
 		visit = watched.folder
 		defer watched.end()
+		for name := range d.loader.Schematics() { // before they are read, or an edit in between would go unnoticed
+			watched.file(d.folder, name)
+		}
 	}
 	id, err := d.digester.digest(ctx, real, visit)
 	if errors.Is(err, errUnsettled) {
