@@ -149,9 +149,7 @@ func TestI11SwappedFilesSwapTheNamesAlone(t *testing.T) {
 	if r := provision(t, "hold", "node-01", "--cluster", "demo", "--reason", "fan", "--config", f.ConfigFile()); r.status != exitDone {
 		t.Fatalf("hold: status %d\n%s", r.status, r.err)
 	}
-	move(t, f, "demo/node-01.yaml", "demo/other.yaml")
-	move(t, f, "demo/node-02.yaml", "demo/node-01.yaml")
-	move(t, f, "demo/other.yaml", "demo/node-02.yaml")
+	swapFiles(t, f, "demo/node-01.yaml", "demo/node-02.yaml")
 	nodes := planned(t, f, "demo")
 	if n := nodes["node-01"]; n.Action != install.ActionDone || n.Was != "demo/node-02" {
 		t.Errorf("node-01 is %s, was %q: %s", n.Action, n.Was, n.Reason)
@@ -265,4 +263,12 @@ func TestI11ANameDoesNotShowTheMachineThatLeftIt(t *testing.T) {
 	if diff := cmp.Diff([]int{1, 0}, powerOns(f)); diff != "" {
 		t.Errorf("power-ons (-want +got):\n%s", diff)
 	}
+}
+
+// swapFiles gives each of two machines the name of the other.
+func swapFiles(t *testing.T, f *fleet.Fleet, one, other string) {
+	t.Helper()
+	move(t, f, one, "spare")
+	move(t, f, other, one)
+	move(t, f, "spare", other)
 }

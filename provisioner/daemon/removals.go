@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"encoding/json"
+
 	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -21,13 +23,19 @@ type removalOp struct {
 	removal Removal
 	request web.RemovalRequest
 	past    store.Past
+	machine json.RawMessage
 	plan    cluster.RemovalPlan
 }
 
 var removalJobs = manualJob[web.RemovalRequest, *removalOp, web.RemovalInfo]{(*Daemon).newRemoval, (*job).removalInfo}
 
 func (d *Daemon) newRemoval(ctx context.Context, r web.RemovalRequest, by string) (*removalOp, error) {
-	removal, err := d.host.Removal(ctx, r, by, d.pinned(ctx), d.published)
+	g := d.pinned(ctx)
+	removal, err := d.host.Removal(ctx, r, by, g, d.published)
+	if err != nil {
+		return nil, err
+	}
+	machine, err := d.identifyTarget(ctx, g, r.Cluster, r.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +46,7 @@ func (d *Daemon) newRemoval(ctx context.Context, r web.RemovalRequest, by string
 		f.Follow(d.newestGeneration)
 	}
 	past := store.Past{ID: removal.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareRemoval), Target: r.Node, By: by, Nodes: 1}
-	return &removalOp{d: d, removal: removal, request: r, past: past}, nil
+	return &removalOp{d: d, removal: removal, request: r, machine: machine, past: past}, nil
 }
 
 // Plan implements operation.

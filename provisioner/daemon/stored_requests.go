@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/condition"
@@ -11,21 +12,24 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/diskwipe"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // storeRequest keeps the request of an installation, a removal or a wipe for `provision resume`.
-func storeRequest[R web.RunRequest | web.RemovalRequest | web.WipeRequest](d *Daemon, job store.Past, request R, command string) error {
+func storeRequest[R web.RunRequest | web.RemovalRequest | web.WipeRequest](d *Daemon, job store.Past, request R, started record.StartedJob) (err error) {
 	g := d.newestGeneration()
 	defer g.Pin()()
-	raw, err := json.Marshal(request)
+	started.Run = job.ID
+	started.Request, err = json.Marshal(request)
 	if err != nil || len(nodesIn(g, job.Cluster)) == 0 {
 		return err
 	}
-	_, err = d.registry(g).Update(job.Cluster, func(c *record.Cluster) {
-		c.Job = &record.StartedJob{Run: job.ID, Request: raw, Command: command}
-	})
+	_, err = d.registry(g).Update(job.Cluster, func(c *record.Cluster) { c.Job = &started })
 	return err
 }
 
@@ -33,14 +37,14 @@ func storeRequest[R web.RunRequest | web.RemovalRequest | web.WipeRequest](d *Da
 func (o *removalOp) storeRequest() error {
 	r := o.request
 	r.Digest, r.OutsideWindow = "", false
-	return storeRequest(o.d, o.past, r, commandline.OfRemoval(r))
+	return storeRequest(o.d, o.past, r, record.StartedJob{Command: commandline.OfRemoval(r), Machine: o.machine})
 }
 
 func (o *wipeOp) storeRequest() error {
 	r := o.request
 	r.Digest, r.OutsideWindow = "", false
 	r.Disks = diskwipe.StableNames(o.plan.Disks)
-	return storeRequest(o.d, o.past, r, commandline.OfWipe(r))
+	return storeRequest(o.d, o.past, r, record.StartedJob{Command: commandline.OfWipe(r), Machine: o.machine})
 }
 
 // storeRequest stores nothing for a run that the daemon has begun or continued by itself.
@@ -50,31 +54,81 @@ func (o *installOp) storeRequest() error {
 	}
 	r := *o.request
 	r.Digest, r.OutsideWindow = "", false
-	return storeRequest(o.d, store.Past{ID: o.plan.RunID(), Cluster: o.plan.Cluster}, r, "")
+	return storeRequest(o.d, store.Past{ID: o.plan.RunID(), Cluster: o.plan.Cluster}, r, record.StartedJob{})
+}
+
+// readUnfinishedJob returns the unfinished removal or wipe of a cluster. stored is nil if there is none.
+func (d *Daemon) readUnfinishedJob(ctx context.Context, cluster string) (job web.Job, stored *record.StartedJob, err error) {
+	f := condition.Facts{Cluster: cluster}
+	if f.Record, err = d.registry(d.newestGeneration()).Find(cluster); err != nil || f.Record.Job == nil {
+		return job, nil, err
+	}
+	if f.Jobs, err = d.Jobs(ctx, cluster); err != nil {
+		return job, nil, err
+	}
+	job, found := f.FindUnfinishedNodeJob()
+	if !found {
+		return job, nil, nil
+	}
+	return job, f.Record.Job, nil
 }
 
 // findNodeJob returns a Resumption with only the unfinished removal or wipe of a cluster.
 func (d *Daemon) findNodeJob(ctx context.Context, cluster string) (plan web.Resumption, err error) {
-	f := condition.Facts{Cluster: cluster}
-	if f.Record, err = d.registry(d.newestGeneration()).Find(cluster); err != nil || f.Record.Job == nil {
-		return plan, err
-	}
-	if f.Jobs, err = d.Jobs(ctx, cluster); err != nil {
-		return plan, err
-	}
-	job, found := f.FindUnfinishedNodeJob()
+	job, stored, err := d.readUnfinishedJob(ctx, cluster)
 	switch {
-	case !found:
+	case stored == nil:
 	case rollout.Of(job.Kind).Removes:
 		plan.Removal = new(web.RemovalRequest)
-		err = json.Unmarshal(f.Record.Job.Request, plan.Removal)
+		err = json.Unmarshal(stored.Request, plan.Removal)
 		plan.Removal.Cluster = cluster
 	default:
 		plan.Wipe = new(web.WipeRequest)
-		err = json.Unmarshal(f.Record.Job.Request, plan.Wipe)
+		err = json.Unmarshal(stored.Request, plan.Wipe)
 		plan.Wipe.Cluster = cluster
 	}
 	return plan, err
+}
+
+// identifyTarget returns the machine behind the node of a removal or a wipe, as record.StartedJob keeps it.
+func (d *Daemon) identifyTarget(ctx context.Context, g source.Generation, cluster, name string) (json.RawMessage, error) {
+	nodes := nodesIn(g, cluster)
+	i := slices.IndexFunc(nodes, func(n inventory.Node) bool { return n.Name == name })
+	if i < 0 {
+		return json.Marshal(store.Machine{})
+	}
+	if err := d.refuseOtherMachine(ctx, nodes[i]); err != nil {
+		return nil, err
+	}
+	found, err := machines.At(d.opts.Store, nodes[i])
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(found.Machine)
+}
+
+// refuseOtherMachine keeps an unfinished removal or wipe from continuing on a machine that has since got its node's name (I11).
+func (d *Daemon) refuseOtherMachine(ctx context.Context, n inventory.Node) error {
+	job, stored, err := d.readUnfinishedJob(ctx, n.Cluster)
+	if stored == nil || stored.Machine == nil || job.Target != n.Name {
+		return err
+	}
+	var ordered store.Machine
+	if err := json.Unmarshal(stored.Machine, &ordered); err != nil {
+		return err
+	}
+	if isMachine(n, ordered) {
+		return nil
+	}
+	return &web.Error{
+		Code:    web.CodePlanChanged,
+		Message: fmt.Sprintf("refused, and nothing was touched: the file of %s has changed since its %s began, and may now describe another machine", n.Name, job.What()),
+		Hint:    fmt.Sprintf("revert that change, or give up the %s with `%s`", job.What(), condition.GiveUpCommand(n.Cluster, n.Name)),
+	}
+}
+
+func isMachine(n inventory.Node, m store.Machine) bool {
+	return !machines.New([]store.Machine{m}, nil).Find(n, identity.Facts{}).New
 }
 
 // forgetNodeJob gives up the unfinished removal or wipe of a cluster.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"encoding/json"
+
 	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -23,20 +25,26 @@ type wipeOp struct {
 	wipe    *cluster.Wipe
 	request web.WipeRequest
 	past    store.Past
+	machine json.RawMessage
 	plan    web.WipePlan
 }
 
 var wipeJobs = manualJob[web.WipeRequest, *wipeOp, web.WipeInfo]{(*Daemon).newWipe, (*job).wipeInfo}
 
 func (d *Daemon) newWipe(ctx context.Context, r web.WipeRequest, by string) (*wipeOp, error) {
-	wipe, err := d.host.Wipe(ctx, r, d.pinned(ctx), d.published)
+	g := d.pinned(ctx)
+	wipe, err := d.host.Wipe(ctx, r, g, d.published)
+	if err != nil {
+		return nil, err
+	}
+	machine, err := d.identifyTarget(ctx, g, r.Cluster, r.Node)
 	if err != nil {
 		return nil, err
 	}
 	if !d.own {
 		wipe.Follow(d.newestGeneration)
 	}
-	return &wipeOp{d: d, wipe: wipe, request: r, past: store.Past{ID: wipe.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareWipe), Target: r.Node, By: by, Nodes: 1}}, nil
+	return &wipeOp{d: d, wipe: wipe, request: r, machine: machine, past: store.Past{ID: wipe.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareWipe), Target: r.Node, By: by, Nodes: 1}}, nil
 }
 
 // Plan implements operation.

@@ -82,6 +82,8 @@ type StartedJob struct {
 	Request json.RawMessage `json:"request"`
 	// Command repeats a removal or a wipe. It is empty for an installation.
 	Command string `json:"command,omitempty"`
+	// Machine is the store.Machine that a removal or a wipe was ordered for. It has no values for a node without a file.
+	Machine json.RawMessage `json:"machine,omitempty"`
 }
 
 // Revert is a Talos upgrade that a commit has withdrawn before it was complete.
