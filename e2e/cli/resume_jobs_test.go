@@ -14,13 +14,17 @@ import (
 
 func TestI18ResumeContinuesAJobWithTheFlagsThatBeganIt(t *testing.T) {
 	t.Parallel()
-	for _, line := range []string{"remove node-02 --wipe-data-disks=zeroes", "wipe node-02 --disk vdb --method zeroes", "install --reinstall node-02,node-03 --wipe-data-disks=zeroes"} {
+	for line, afterSwap := range map[string]string{
+		"remove node-02 --wipe-data-disks=zeroes":                      "another machine",
+		"wipe node-02 --disk vdb --method zeroes":                      "another machine",
+		"install --reinstall node-02,node-03 --wipe-data-disks=zeroes": "job on node-[03-04];",
+	} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
 			var zeroed atomic.Int32
 			began, proceed := make(chan struct{}), make(chan struct{})
 			begin := sync.OnceFunc(func() { close(began) })
-			s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Clusters: prodOf(1, 2).Clusters, Adjust: func(m *fleet.Machine) {
+			s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Clusters: prodOf(1, 3).Clusters, Adjust: func(m *fleet.Machine) {
 				m.AddFormat("/dev/vdb", "xfs")
 				m.WriteZeroes = func(ctx context.Context, device string) error {
 					begin()
@@ -46,6 +50,15 @@ func TestI18ResumeContinuesAJobWithTheFlagsThatBeganIt(t *testing.T) {
 			s.provision("stop").says(t, exitDone)
 			<-ended
 			close(proceed)
+			swap := func() {
+				swapFiles(t, s.Fleet, "prod/node-02.yaml", "prod/node-04.yaml")
+				provision(t, "reload", "--config", s.ConfigFile()).says(t, exitDone)
+			}
+			swap() // I11
+			if r := s.provision("resume", "--dry-run"); !strings.Contains(r.err, afterSwap) {
+				t.Errorf("after a swap of two files, resume lacks %q:\n%s%s", afterSwap, r.out, r.err)
+			}
+			swap()
 			s.provision("resume", "--yes").says(t, exitDone)
 			if want := strings.Count(line, "node-0"); int(zeroed.Load()) < want || s.machine("node-02").LeftOn("/dev/vdb") != nil {
 				t.Errorf("%d disks were zeroed, want %d", zeroed.Load(), want)

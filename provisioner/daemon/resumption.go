@@ -9,6 +9,8 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -108,7 +110,28 @@ func (d *Daemon) stoppedInstall(g source.Generation, cluster string) (*web.RunRe
 	}
 	request.Cluster, request.Nodes = cluster, wording.FoldNames(names)
 	request.Selector, request.Exclude = "", "" // the names are their result
+	if request.Reinstall != "" {
+		request.Reinstall = wording.FoldNames(findApprovedReinstalls(runs[i], known, nodesIn(g, cluster)))
+	}
+	if request.Reinstall == "" {
+		request.WipeDataDisks = "" // it is invalid alone
+	}
 	return request, err
+}
+
+// findApprovedReinstalls returns the present names of the machines that a run may wipe. The names in its request may
+// belong to other machines by now (I11).
+func findApprovedReinstalls(run store.Run, known *machines.Known, nodes []inventory.Node) (names []string) {
+	if run.Approved == nil {
+		return nil
+	}
+	for _, n := range nodes {
+		entry, _ := run.Approved.Find(n.Name, known.Find(n, identity.Facts{}).ID)
+		if slices.Contains(entry.Changes, approval.Reinstall) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // continuationOf returns the request that continues a rollout. Earlier releases did not store the one that began it.
