@@ -10,6 +10,7 @@ import (
 	clusterapi "github.com/siderolabs/talos/pkg/machinery/api/cluster"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/api/storage"
+	timeapi "github.com/siderolabs/talos/pkg/machinery/api/time"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 )
@@ -51,6 +52,7 @@ func (s *system) register() {
 	if s.act.apid || s.mode == configured {
 		machine.RegisterDebugServiceServer(s.server, machine.UnimplementedDebugServiceServer{})
 		clusterapi.RegisterClusterServiceServer(s.server, &clusterService{system: s})
+		timeapi.RegisterTimeServiceServer(s.server, timeService{})
 	}
 	if s.act.apid {
 		machine.RegisterImageServiceServer(s.server, &imageService{system: s})
