@@ -139,7 +139,7 @@ func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, 
 	}
 	switch {
 	case len(ended) > 0:
-		d.announce(cluster, "", lifecycle.Pending, cluster+" was resumed by "+cmp.Or(web.Caller(ctx), "an operator"), nil)
+		d.announce(cluster, "", lifecycle.Pending, cluster+rollout.WasResumed+cmp.Or(web.Caller(ctx), "an operator"), nil)
 		d.lookAgain()
 	case len(nodesIn(g, cluster)) == 0:
 		return nil, refuseCluster(cluster)

@@ -37,7 +37,7 @@ var suspensionCauses = map[string]string{
 
 // Text says which cluster is suspended, and why.
 func (s Suspension) Text() string {
-	text := cmp.Or(s.Cluster, "every cluster") + " is suspended " + cmp.Or(suspensionCauses[s.Cause], "("+s.Cause+")")
+	text := cmp.Or(s.Cluster, "every cluster") + rollout.IsSuspended + cmp.Or(suspensionCauses[s.Cause], "("+s.Cause+")")
 	if s.By != "" {
 		text += " (" + s.By + ")"
 	}

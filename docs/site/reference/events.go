@@ -56,8 +56,9 @@ See also the [state transitions](moves.md).
 | --- | --- |
 {{ range .Upgrade }}| ` + "`{{ .Value }}`" + ` | {{ .Comment }} |
 {{ end }}
-JSON always has these states. Output for people names what happened: Uncordoned is shown as Verified, a skipped cordon as
-Proceeding, a skipped drain as Undrained, and a turn that was given up as Stopped.
+JSON always has these states. Output for people names what happened: Gated is shown as Started, Uncordoned as Verified, a skipped cordon as
+Proceeding, a skipped drain as Undrained, and a turn that was given up as Stopped. The suspension of a cluster has the state Held and is shown
+as Suspended, and its end has the state Pending and is shown as Resumed.
 
 A node that fails during a rollout has a [verdict](rollouts.md#verdicts).
 

@@ -16,14 +16,22 @@ const (
 	NotCordoned  = "it is neither cordoned nor drained"
 	NotDrained   = "its pods stay where they are"
 	GivenBack    = "unchanged: "
-	EndedWithout = "in service: its rollout has ended without it"
+	EndedWithout = "its rollout has ended early, and the node is in service"
 	EndedHalfway = "its rollout has ended, but "
 	PullFailed   = "an image cannot be pulled, so no further node is changed"
+	RemovedBy    = "removed from its cluster by "
 	leftCluster  = "has left the cluster"
+)
+
+// These follow the name of a cluster in the messages about it.
+const (
+	IsSuspended = " is suspended "
+	WasResumed  = " was resumed by "
 )
 
 // outcomes name what has happened in a stored state. The states are a released format, so only the message tells.
 var outcomes = []struct{ state, messagePrefix, label string }{
+	{"Gated", "", "Started"},
 	{"Cordoned", NotCordoned, "Proceeding"},
 	{"Drained", NotDrained, "Undrained"},
 	{"Uncordoned", "", "Verified"}, // also a node that was never cordoned gets here
@@ -32,6 +40,9 @@ var outcomes = []struct{ state, messagePrefix, label string }{
 	{"Pending", EndedHalfway, "Stopped"},
 	{"Pending", PullFailed, "Stopped"},
 	{"Pending", leftCluster, "Removed"},
+	{"Pending", RemovedBy, "Removed"},
+	{"Pending", WasResumed, "Resumed"},
+	{"Held", IsSuspended, "Suspended"},
 }
 
 // HasLabels reports whether the label of a stored node state depends on the kind.
@@ -45,8 +56,9 @@ func (k Kind) Label(state, message string) string {
 	case upgraded:
 		return cmp.Or(k.Upgraded, state)
 	}
+	afterName := strings.TrimLeftFunc(message, func(r rune) bool { return r != ' ' })
 	for _, o := range outcomes {
-		if o.state == state && strings.HasPrefix(message, o.messagePrefix) {
+		if o.state == state && (strings.HasPrefix(message, o.messagePrefix) || strings.HasPrefix(afterName, o.messagePrefix)) {
 			return o.label
 		}
 	}

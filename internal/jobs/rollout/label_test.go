@@ -6,6 +6,10 @@ func TestALabelSaysWhatHappened(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ kind, state, message, label, countsAs string }{
 		{"talos", "Cordoned", "cordoned", "Cordoned", "Cordoned"},
+		{"talos", "Gated", "cordoning node-01", "Started", "Gated"},
+		{"", "Held", "prod" + IsSuspended + "on request", "Suspended", "Held"},
+		{"", "Held", "ada holds it: its backup is suspended for a week", "Held", "Held"},
+		{"", "Pending", "prod" + WasResumed + "ada", "Resumed", "Pending"},
 		{"removal", "Cordoned", NotCordoned, "Proceeding", "Cordoned"},
 		{"reboot", "Drained", NotDrained, "Undrained", "Drained"},
 		{"config", "Uncordoned", "the change is confirmed", "Verified", "Uncordoned"},

@@ -63,11 +63,12 @@ func (c *removalChange) Plan(ctx context.Context, _ upgrade.Survey) (upgrade.Pla
 // Apply takes the steps after the drain. Each one asks the preflight for its own permit.
 func (c *removalChange) Apply(ctx context.Context, w *upgrade.Work) error {
 	c.planned.work = w
-	for _, step := range c.r.steps(c.planned) {
+	steps := c.r.steps(c.planned)
+	for i, step := range steps {
 		if step.do == nil {
 			continue
 		}
-		if err := w.Step(ctx, step.what); err != nil {
+		if err := w.Step(ctx, fmt.Sprintf("step %d of %d: %s", i+1, len(steps), step.what)); err != nil {
 			return err
 		}
 		if err := step.do(ctx, c.planned); err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/internal/safety/preflight"
@@ -162,7 +163,7 @@ func (r *Removal) deleteNode(ctx context.Context, s situation) error {
 }
 
 func (r *Removal) forget(_ context.Context, s situation) error {
-	event := r.event(upgrade.Pending, "removed from its cluster by "+r.by)
+	event := r.event(upgrade.Pending, rollout.RemovedBy+r.by)
 	wiped := s.wiped() || r.ToMaintenance
 	if err := machines.Removed(r.live.State, r.node, event, wiped); err != nil {
 		return err
