@@ -81,6 +81,7 @@ func TestUpgradeTouchesNothingWhenAnInstallerCannotBePulled(t *testing.T) {
 	if diff := cmp.Diff(s.each(1), s.boots()); diff != "" {
 		t.Errorf("boots (-want +got):\n%s", diff)
 	}
+	s.provision("status").says(t, exitDone, "image cannot be pulled")
 	// Nothing was begun, so nothing is unfinished.
 	s.command("--abandon").says(t, exitUsage, "no unfinished rollout")
 	startDaemon(t, s.Fleet)

@@ -131,6 +131,7 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	}
 	if explains {
 		printConditions(a.out, now.conditions...)
+		printFailedJobs(a.out, findUnexplainedFailures(now.history, now.conditions))
 	}
 	if err := format.print(a.out, format.shows(nodes), explains); err != nil {
 		return err
@@ -193,6 +194,7 @@ func (s *session) withNodesNotRun(ctx context.Context, nodes []heldNode, picked 
 type fleetStatus struct {
 	nodes       []heldNode
 	conditions  []web.Condition
+	history     []store.Past
 	verdicts    []web.ClusterHealth
 	suspensions []web.Suspension
 	restores    web.PendingRestores
@@ -228,6 +230,9 @@ func (s *session) readStatus(ctx context.Context, picked func(cluster, node stri
 		}
 		if err != nil {
 			return nil, err
+		}
+		if now.history, err = d.History(ctx, s.flags.cluster); err != nil { // an older daemon has none
+			s.log.Info("cannot read the history, so failed jobs are not shown", "error", err)
 		}
 		holds, err := d.Holds(ctx)
 		if err != nil {
