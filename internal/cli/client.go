@@ -119,14 +119,8 @@ func errNoDaemon() error {
 	return &statusError{exitFailed, "no daemon responds: start `provision serve`, see `systemctl status provision`, or name one with --server URL"}
 }
 
-// tellLooking says who looks at machines, because a plan takes a while.
-func (s *session) tellLooking(d client, at string) {
-	who := "the daemon is checking"
-	if d.own() {
-		who = "checking"
-	}
-	say(s.errOut, "%s %s ...\n", who, at)
-}
+// tellLooking shows progress, because a plan takes a while.
+func (s *session) tellLooking(at string) { say(s.errOut, "checking %s ...\n", at) }
 
 // webStatus returns an error of the daemon with its exit status.
 func webStatus(err error) error {

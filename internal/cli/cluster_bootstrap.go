@@ -51,7 +51,7 @@ func (a *app) clusterBootstrap(ctx context.Context, steps []string) error {
 	request := web.RunRequest{Cluster: a.flags.cluster, Bootstrap: true, Steps: strings.Join(steps, ",")}
 	read := func() error { return s.readNodes("") }
 	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Works), read: read}, func(ctx context.Context, d client) error {
-		s.tellLooking(d, "the bootstrap steps of "+request.Cluster)
+		s.tellLooking("the bootstrap steps of " + request.Cluster)
 		answer, err := d.Plan(ctx, request)
 		if err != nil {
 			return err

@@ -232,9 +232,10 @@ func (j *rotationJob) checkBeginning(ctx context.Context, plan upgrade.Plan) err
 		j.planned.refuse("the configs of the inventory are not all applied: first run `provision config apply --cluster %s`", j.flags.Cluster)
 	}
 	if reboots := j.first.Rotation.Has(rotation.TrustdToken); reboots && controlPlanes == 1 && !j.flags.SingleNode && !j.s.tree.Policy(j.flags.Cluster).SingleNode {
-		j.planned.refuse("the trustd token reboots the only control plane: accept that with --single-node, or leave the token out with --secrets")
+		j.planned.refuse("a new trustd token needs a reboot of the only control plane, during which the API is down: accept that with --single-node")
 	} else if reboots && controlPlanes == 2 {
-		j.planned.refuse("the trustd token reboots each of two control planes, which loses the quorum: add a third, or leave the token out with --secrets")
+		j.planned.refuse("a new trustd token needs a reboot of each of two control planes, which loses the quorum: add a third; " +
+			"only if the token cannot have leaked, leave it out with --secrets")
 	}
 	if j.flags.dropRetiredKeys {
 		j.checkOlderSnapshots(ctx)

@@ -109,3 +109,16 @@ func writeCondition(text *strings.Builder, c *web.Condition) {
 	}
 	writeBounded(text, "\n", items, maxMarkdown/4)
 }
+
+// omitObstacles removes the blockers that a plan lists below its rollouts.
+func omitObstacles(c web.Condition, rollouts []web.Rollout) web.Condition {
+	c.Blockers = slices.Clone(c.Blockers)
+	for _, r := range rollouts {
+		for _, o := range r.Findings {
+			c.Blockers = slices.DeleteFunc(c.Blockers, func(b web.Blocker) bool {
+				return b.Code == web.BlockerRolloutBlocked && b.Reason == o.Code && strings.HasSuffix(b.Message, o.Text)
+			})
+		}
+	}
+	return c
+}

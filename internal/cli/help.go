@@ -74,7 +74,7 @@ func listHeadings() []string {
 	for _, group := range flagGroups {
 		headings = append(headings, group.heading)
 	}
-	return slices.Concat([]string{ownHeading}, headings, []string{timeoutHeading, selectionHeading, globalHeading})
+	return slices.Concat([]string{ownHeading, selectionHeading}, headings, []string{timeoutHeading, globalHeading})
 }
 
 // findGroup returns the heading of a flag in a command that has many.

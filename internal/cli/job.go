@@ -24,7 +24,7 @@ type jobCommand interface {
 
 // runJob shows a plan, asks the operator, and follows the job that the daemon starts. With --dry-run, it only shows the plan.
 func (s *session) runJob(ctx context.Context, d client, job jobCommand) (err error) {
-	s.tellLooking(d, job.subject())
+	s.tellLooking(job.subject())
 	if err := job.plan(ctx); err != nil {
 		return planError(ctx, err)
 	}

@@ -81,9 +81,13 @@ func (s *session) reportPlan(ctx context.Context, d client, p wholePlan) error {
 
 // printPlan prints a plan: as a table, in Markdown, or as one JSON document.
 func (s *session) printPlan(p wholePlan) error {
-	switch {
-	case s.asJSON:
+	if s.asJSON {
 		return s.printJSON(p)
+	}
+	if p.Condition != nil {
+		p.Condition = new(omitObstacles(*p.Condition, p.Rollouts))
+	}
+	switch {
 	case s.printsMarkdown():
 		return planMarkdown(s.out, p)
 	case p.Condition != nil:
@@ -171,13 +175,17 @@ func troublesOf(nodes []install.PlanNode) []trouble {
 // why returns the reason for a node's action, short enough for the table. The full text of a problem is
 // printed below the table.
 func why(n install.PlanNode) string {
+	cause := string(n.Cause)
+	if n.Cause == install.CauseHeld { // its released name is wrong for the hold of a removal
+		cause = "on hold"
+	}
 	switch {
-	case n.Cause == "":
+	case cause == "":
 		return n.Reason // it already says what the machine was
 	case n.Was != "":
-		return "was " + n.Was + "; " + string(n.Cause)
+		return "was " + n.Was + "; " + cause
 	}
-	return string(n.Cause)
+	return cause
 }
 
 // planStatus returns an error with the exit status of a plan. It is the status of a run that does
@@ -208,7 +216,7 @@ func howFar(done, total int, slow []string) string {
 
 // plan asks the daemon for the plan of a run, and tells the progress meanwhile.
 func (s *session) plan(ctx context.Context, d client, request web.RunRequest) (answer web.PlanAnswer, err error) {
-	s.tellLooking(d, "the BMCs")
+	s.tellLooking("the BMCs")
 	s.meanwhile(func() string { return s.planning(ctx, d) }, func() { answer, err = d.Plan(ctx, request) })
 	return answer, err
 }

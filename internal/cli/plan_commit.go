@@ -32,7 +32,7 @@ func (a *app) planCommit(cmd *cobra.Command, commit string) error {
 func (s *session) reportCommit(ctx context.Context, d client, commit string) error {
 	var answer web.CommitPlan
 	var err error
-	s.tellLooking(d, "the nodes of "+s.flags.cluster)
+	s.tellLooking("the nodes of " + s.flags.cluster)
 	s.meanwhile(func() string { return "comparing the running nodes with the commit" }, func() { answer, err = d.remote.PlanCommit(ctx, s.flags.cluster, commit) })
 	if err != nil {
 		return err

@@ -43,17 +43,24 @@ func (o outcome) print(w io.Writer) {
 
 // next returns a sentence with the command that is useful now.
 func (o outcome) next() string {
-	switch ready := string(install.Ready); {
+	switch {
 	case len(o.Unfinished) > 0:
 		return "To resume: " + o.flags.propose("install")
 	case len(o.Failed) > 0, o.failed:
 		return "When that is fixed, retry: " + o.flags.propose("install")
 	case len(o.Held) > 0:
 		return "Show the current plan: " + o.flags.propose("plan")
-	case len(o.Done) > 0 && !slices.ContainsFunc(o.Done, func(n store.Node) bool { return n.State != ready }):
+	case o.endedIn(install.Maintenance) && o.flags.until == "": // only a node without a config stops there
+		return "The nodes have no machine config yet. To generate it: " + o.flags.propose("cluster init")
+	case o.endedIn(install.Ready):
 		return "Check cluster health: " + o.flags.propose("cluster health")
 	}
 	return "See the nodes: " + o.flags.propose("status")
+}
+
+// endedIn reports whether nodes are done, and all of them are in a state.
+func (o outcome) endedIn(state install.State) bool {
+	return len(o.Done) > 0 && !slices.ContainsFunc(o.Done, func(n store.Node) bool { return n.State != string(state) })
 }
 
 // endingsOf returns a function that returns the ending of a node. If endings differ only in the

@@ -63,11 +63,12 @@ func TestTheSummaryEndsWithTheNextCommand(t *testing.T) {
 	t.Parallel()
 	in := func(state string) []store.Node { return []store.Node{{Name: "a", State: state}} }
 	for want, s := range map[string]install.Summary{
-		"See the nodes: provision status --cluster demo":                {Done: in("Maintenance")},
-		"Check cluster health: provision cluster health --cluster demo": {Done: in("Ready")},
-		"When that is fixed, retry: provision install --cluster demo":   {Done: in("Ready"), Failed: in("Failed"), Held: in("Held")},
-		"Show the current plan: provision plan --cluster demo":          {Held: in("Held")},
-		"To resume: provision install --cluster demo":                   {Failed: in("Failed"), Unfinished: in("Armed")},
+		"See the nodes: provision status --cluster demo":                                              {Done: in("Installed")},
+		"The nodes have no machine config yet. To generate it: provision cluster init --cluster demo": {Done: in("Maintenance")},
+		"Check cluster health: provision cluster health --cluster demo":                               {Done: in("Ready")},
+		"When that is fixed, retry: provision install --cluster demo":                                 {Done: in("Ready"), Failed: in("Failed"), Held: in("Held")},
+		"Show the current plan: provision plan --cluster demo":                                        {Held: in("Held")},
+		"To resume: provision install --cluster demo":                                                 {Failed: in("Failed"), Unfinished: in("Armed")},
 	} {
 		var out bytes.Buffer
 		outcome{s, flags{cluster: "demo"}, 3 * time.Minute, false}.print(&out)

@@ -198,7 +198,7 @@ func (j *rolloutJob) plan(ctx context.Context) (err error) {
 		return err
 	}
 	r.OutsideWindow, r.Digest = true, ""
-	j.s.tellLooking(j.d, j.subject())
+	j.s.tellLooking(j.subject())
 	return j.plan(ctx)
 }
 

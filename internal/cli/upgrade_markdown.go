@@ -16,7 +16,7 @@ import (
 // commentUpgrades writes the plans that a daemon would make of this inventory: one for each version of Talos
 // and one for Kubernetes, where nodes differ. If none does, it writes the first plan, which says so.
 func (s *session) commentUpgrades(ctx context.Context, d client, flags web.UpgradeRequest) error {
-	s.tellLooking(d, "the nodes of "+flags.Cluster)
+	s.tellLooking("the nodes of " + flags.Cluster)
 	requests := []web.UpgradeRequest{flags}
 	if s.tree != nil && d.own() { // a daemon has another inventory
 		requests = cluster.Requests(s.tree, flags.Cluster)

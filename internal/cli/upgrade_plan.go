@@ -90,8 +90,7 @@ func planNotes(plan upgrade.Plan) []string {
 		notes = append(notes, "No further node will start: "+plan.Withdrawn+".")
 	}
 	if plan.Reboots > 0 {
-		notes = append(notes, fmt.Sprintf("Reboots: %d. At five minutes each, the rollout takes about %s; --max-unavailable lets several workers go at the same time.",
-			plan.Reboots, minutesText(plan.EstimatedMinutes)))
+		notes = append(notes, describeReboots(plan))
 	}
 	switch {
 	case plan.Snapshot != "":
@@ -238,4 +237,19 @@ func (s *session) confirmPlan(ctx context.Context, plan upgrade.Plan) error {
 	}
 	say(s.errOut, "Continue? Type yes: ")
 	return s.askYes(ctx)
+}
+
+// describeReboots only advises --max-unavailable where it can save time.
+func describeReboots(plan upgrade.Plan) string {
+	text := fmt.Sprintf("Reboots: %d. At five minutes each, the rollout takes about %s", plan.Reboots, minutesText(plan.EstimatedMinutes))
+	workers := 0
+	for _, n := range plan.Nodes {
+		if n.Role == upgrade.Worker && n.Action == upgrade.ActionUpgrade {
+			workers++
+		}
+	}
+	if workers > 1 {
+		text += "; --max-unavailable lets several workers go at the same time"
+	}
+	return text + "."
 }

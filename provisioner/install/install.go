@@ -161,7 +161,7 @@ func notInstalled(r talos.Running) string {
 // phaseTexts has a sentence for each phase of an unfinished installation that Talos reports.
 var phaseTexts = map[string]string{
 	"pending":            "the installation has not started",
-	"installing":         "Talos is installing",
+	"installing":         "Talos is being written to the disk",
 	"waiting-for-reboot": "Talos is on the disk and waiting to reboot",
 	"failed":             "the installation failed",
 }

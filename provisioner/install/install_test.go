@@ -45,7 +45,7 @@ func TestWhatCountsAsInstalled(t *testing.T) {
 		"another disk has its name":             {"", renamed, func(*talos.Running) {}, CauseInstalledDiffers, "system disk is /dev/sda (" + other + "), not /dev/sda (" + boot + ")"},
 		"from memory":                           {"", nil, func(r *talos.Running) { r.SystemDisk = "" }, "", "runs from memory: it has no system disk"},
 		"installs":                              {"", nil, func(r *talos.Running) { r.Stage = "installing" }, "", `in stage "installing"`},
-		"installs while it boots":               {"", nil, func(r *talos.Running) { r.Install.Phase = "installing" }, "", "Talos is installing"},
+		"installs while it boots":               {"", nil, func(r *talos.Running) { r.Install.Phase = "installing" }, "", "Talos is being written to the disk"},
 		"waiting to reboot":                     {"", nil, func(r *talos.Running) { r.Install.Phase = "waiting-for-reboot" }, "", "waiting to reboot"},
 		"fails, and says why":                   {"", nil, func(r *talos.Running) { r.Install = talos.Install{Phase: "failed", Error: "no such image"} }, "", "the installation failed: no such image"},
 		"its installation of 1.14 is completed": {"", []talos.Disk{bootDisk}, func(r *talos.Running) { r.Install.Phase = "installed" }, "", ""},

@@ -128,6 +128,8 @@ func (r *Runner) end(ctx context.Context, err error) error {
 		run.Finished = time.Now().UTC()
 	case withdrawn && !errors.Is(err, ErrHook):
 		run.Finished, run.Stopped = time.Now().UTC(), err.Error()
+	case errors.Is(err, context.Canceled) && !errors.Is(err, ErrFailed) && !errors.Is(err, ErrHook):
+		run.Stopped = "it was interrupted"
 	default:
 		run.Stopped = err.Error()
 	}

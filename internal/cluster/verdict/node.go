@@ -47,7 +47,7 @@ func (n Node) findings(listed, apiDown bool) []Finding {
 		found = append(found, find(NotRunning, n.Name, "%s", text).about(SubjectEtcd))
 	}
 	if r.Stage != "running" {
-		found = append(found, find(NotRunning, n.Name, "%s", describeStage(r)).about(SubjectStage))
+		found = append(found, find(NotRunning, n.Name, "%s", DescribeStage(r)).about(SubjectStage))
 	}
 	for _, pod := range r.UnreadyPods {
 		found = append(found, find(NotRunning, n.Name, "its static pod %s is not ready", pod).about(string(pod)))
@@ -64,7 +64,7 @@ func (n Node) findings(listed, apiDown bool) []Finding {
 		found = append(found, find(NotReady, n.Name, "its Node object %s is not Ready", r.Kubernetes.Name))
 	}
 	if !r.Ready && len(found) == 0 { // each of the above also leaves a condition unmet
-		found = append(found, find(NotRunning, n.Name, "%s", describeStage(r)).about(SubjectStage))
+		found = append(found, find(NotRunning, n.Name, "%s", DescribeStage(r)).about(SubjectStage))
 	}
 	return append(found, Convergence(n.Name, r)...)
 }
@@ -75,8 +75,16 @@ const (
 	SubjectEtcd  = "etcd"
 )
 
-func describeStage(r talos.Running) string {
-	return strings.TrimSpace(fmt.Sprintf("its stage is %q and ready: %t %s", r.Stage, r.Ready, strings.Join(r.Unmet, ", ")))
+// DescribeStage says why Talos does not report a node as running and ready.
+func DescribeStage(r talos.Running) string {
+	text := fmt.Sprintf("Talos is in stage %q", r.Stage)
+	if !r.Ready {
+		text += ", and is not ready"
+	}
+	if len(r.Unmet) > 0 {
+		text += " (" + strings.Join(r.Unmet, "; ") + ")"
+	}
+	return text
 }
 
 // Absence is the function Absence, with the likely cause if a machine of this cluster rejects its credentials.
@@ -108,7 +116,7 @@ func Absence(name string, r talos.Running) Finding {
 func Unready(r talos.Running) string {
 	switch {
 	case r.Stage != "running" || !r.Ready:
-		return describeStage(r)
+		return DescribeStage(r)
 	case len(r.UnreadyPods) > 0:
 		return fmt.Sprintf("its static pods %v are not ready (see `talosctl get staticpodstatus`)", r.UnreadyPods)
 	}

@@ -72,7 +72,11 @@ func held(r request) (text, hint string) {
 	case r.StateErr != nil:
 		return "cannot determine whether it is on hold: " + r.StateErr.Error(), "to continue without the state, run this command at a terminal without --yes, and confirm it"
 	case hold != nil && (r.action&(removes|WipeData) == 0 || !hold.Removed): // a removal holds the machine itself
-		return hold.Text(n.Cluster, n.Name), fmt.Sprintf("to allow work on it again: provision release %s --cluster %s", cmp.Or(n.Name, hold.Node), cmp.Or(n.Cluster, hold.Cluster))
+		purpose := "to allow work on it again"
+		if hold.Removed {
+			purpose = "only if it is to join the cluster again"
+		}
+		return hold.Text(n.Cluster, n.Name), fmt.Sprintf("%s: provision release %s --cluster %s", purpose, cmp.Or(n.Name, hold.Node), cmp.Or(n.Cluster, hold.Cluster))
 	}
 	return "", ""
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/podprobe"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -139,8 +140,11 @@ func (n node) checkManifests(ctx context.Context) error {
 // checkKubelet asks Talos and the Node object. A node without a Node object is only asked over Talos.
 func (n node) checkKubelet(ctx context.Context) error {
 	seen := n.r.o.Talos.Inspect(ctx, n.record.Host)
-	if !seen.Reached || !seen.Ready {
-		return fmt.Errorf("its stage is %q and ready: %t %q: %w", seen.Stage, seen.Ready, seen.Unmet, seen.Err)
+	if !seen.Reached {
+		return cmp.Or(seen.Err, errors.New("its Talos API does not respond"))
+	}
+	if !seen.Ready {
+		return errors.New(verdict.DescribeStage(seen))
 	}
 	if n.record.KubernetesName == "" {
 		return nil
