@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/e2e/internal/shown"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/internal/testutil/userdocs"
 )
@@ -115,7 +116,7 @@ func (w *world) execute(c userdocs.Command, r rule, proven *tally) {
 	if r.as != "" {
 		line = r.match.ReplaceAllString(c.Text, r.as)
 	}
-	shown := "DOC_OUTPUT=" + c.Shown
+	variable := "DOC_OUTPUT=" + c.Shown
 	for _, step := range []struct {
 		line   string
 		status int
@@ -125,7 +126,7 @@ func (w *world) execute(c userdocs.Command, r rule, proven *tally) {
 		if step.line == "" {
 			continue
 		}
-		got := w.shell(w.at(step.line), shown)
+		got := w.shell(w.at(step.line), variable)
 		if got.status != step.status || !regexp.MustCompile(step.says).MatchString(got.out) {
 			w.t.Errorf("%s:%d: %s\nended with status %d, want %d and output like %q:\n%s", c.Page, c.Line, w.at(step.line), got.status, step.status, step.says, got.out)
 		}
@@ -133,19 +134,7 @@ func (w *world) execute(c userdocs.Command, r rule, proven *tally) {
 			w.checkStandIns(c, got.stood, proven)
 		}
 		if step.itself && !r.example {
-			w.checkShown(c, got.out)
-		}
-	}
-}
-
-// checkShown checks that the output has each line that the page shows. Columns may have other widths, and … is any text.
-func (w *world) checkShown(c userdocs.Command, out string) {
-	w.t.Helper()
-	for line := range strings.Lines(c.Shown) {
-		words := strings.Fields(regexp.QuoteMeta(line))
-		pattern := strings.ReplaceAll(strings.Join(words, " +"), "…", ".*")
-		if !regexp.MustCompile(`(?m)^ *` + pattern + ` *$`).MatchString(out) {
-			w.t.Errorf("%s:%d shows %q, but the output is:\n%s", c.Page, c.Line, line, out)
+			shown.Check(w.t, c, got.out)
 		}
 	}
 }
