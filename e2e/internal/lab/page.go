@@ -7,11 +7,14 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/e2e/internal/shown"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/testutil/userdocs"
 )
 
 // chart is a Helm chart for the reader's CNI.
@@ -19,8 +22,8 @@ import (
 //go:embed chart
 var chart embed.FS
 
-// Reader follows a page of the manual, section by section. It types the lines of each sh block, and
-// saves each yaml block in the file that its first line names in a comment.
+// Reader follows a page of the manual, section by section. It types the commands of each sh or console block,
+// compares the output that the page shows, and saves each yaml block in the file that its first line names in a comment.
 type Reader struct {
 	// Limit is the timeout of a command.
 	Limit time.Duration
@@ -44,12 +47,13 @@ func LinkReadersPrograms(t testing.TB, files string) {
 }
 
 // NewReader gives the user what the page assumes: sops, Helm and a name in git. The test fails unless
-// it follows every section.
+// it follows every section that has something to type or save.
 func (l *Lab) NewReader(page string) *Reader {
 	l.t.Helper()
 	l.Shell(fmt.Sprintf("install %[1]s/sops %[1]s/helm %s", l.Files, Bin))
 	l.WriteFile("../.gitconfig", "[user]\nname = Ada\nemail = ada@example.com\n[core]\npager = cat\n")
-	r := &Reader{lab: l, sections: strings.Split(page, "\n## ")[1:]}
+	onlyProse := func(section string) bool { return !codeBlock.MatchString(section) }
+	r := &Reader{lab: l, sections: slices.DeleteFunc(strings.Split(page, "\n## ")[1:], onlyProse)}
 	l.t.Cleanup(func() {
 		if l.t.Failed() {
 			log, _ := os.ReadFile(daemonLog) // the daemon may not have started
@@ -74,22 +78,23 @@ func (l *Lab) CopyChart(folder string) {
 	}))
 }
 
-var codeBlock = regexp.MustCompile("(?s)```(sh|yaml)\n(.*?)```")
+var codeBlock = regexp.MustCompile("(?s)```(sh|console|yaml)\n(.*?)```")
 
 // Follow does what the next section says, which must have this heading. It returns what the terminal showed.
 func (r *Reader) Follow(heading string) string {
 	r.lab.t.Helper()
 	section := r.Skip(heading)
-	var shown strings.Builder
+	var screen strings.Builder
 	for _, block := range codeBlock.FindAllStringSubmatch(section, -1) {
-		if block[1] == "sh" {
-			shown.WriteString(r.enter(block[2]))
+		if block[1] != "yaml" {
+			// A failure names the section, and the line within its block.
+			screen.WriteString(r.enter(userdocs.Snippet{Page: heading, Line: 1, Lang: block[1], Text: block[2]}))
 			continue
 		}
 		comment, text, _ := strings.Cut(block[2], "\n")
 		r.lab.SetKeys(strings.TrimPrefix(comment, "# "), text)
 	}
-	return shown.String()
+	return screen.String()
 }
 
 // Skip leaves out the next section, which must have this heading, and returns it.
@@ -105,12 +110,12 @@ func (r *Reader) Skip(heading string) (section string) {
 const daemonLog = home + "/daemon.log"
 
 // enter types a block in a terminal of its own, which begins in Folder. The daemon outlives it.
-func (r *Reader) enter(block string) string {
+func (r *Reader) enter(block userdocs.Snippet) string {
 	r.lab.t.Helper()
-	var shown strings.Builder
+	var screen strings.Builder
 	prefix := "export TERM=dumb; " // a line for each event in place of the live board
-	for line := range strings.Lines(strings.ReplaceAll(block, "\\\n", "")) {
-		line = strings.TrimSpace(line)
+	for _, command := range userdocs.Commands(block) {
+		line := command.Text
 		switch {
 		case strings.HasPrefix(line, "cd "):
 			prefix += line + " && "
@@ -118,12 +123,14 @@ func (r *Reader) enter(block string) string {
 		case strings.HasPrefix(line, "sudo provision serve "):
 			line = fmt.Sprintf("{ setsid -w %s </dev/null >%s 2>&1 & } && until provision reload 2>/dev/null; do kill -0 $! || exit; sleep 1; done", line, daemonLog)
 		}
-		shown.WriteString(r.lab.Type(prefix+line, r.Limit, r.Answer))
+		out := r.lab.Type(prefix+line, r.Limit, r.Answer)
+		shown.Check(r.lab.t, command, out)
+		screen.WriteString(out)
 		if r.After != nil {
 			r.After(line)
 		}
 	}
-	return shown.String()
+	return screen.String()
 }
 
 var topKey = regexp.MustCompile(`(?m)^\w+:`)
