@@ -48,7 +48,11 @@ func TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled(t *testing.T) 
 	s.command("--dry-run", "--kubernetes", "v1.36.3").says(t, exitDone, "COMPONENTS", "v1.35.0", "note (manifest): ", "prod to Kubernetes v1.36.3: 5 to upgrade")
 	s.command("--dry-run", "--kubernetes", "v1.36.3", "-o", "markdown").says(t, exitDone, "### Upgrade of `prod` to Kubernetes v1.36.3")
 
-	first := s.start("--kubernetes", "v1.36.3")
+	// As in docs/upgrades.md, the version comes from the inventory, once that names one.
+	s.command("--kubernetes", "inventory", "--dry-run").says(t, exitUsage, "different versions in the inventory (none: node-01", "--kubernetes")
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosconfig:", "kubernetesVersion: v1.36.3\ntalosconfig:")
+	s.command("--kubernetes", "inventory", "--dry-run").says(t, exitDone, "prod to Kubernetes v1.36.3: 5 to upgrade")
+	first := s.start("--kubernetes", "inventory")
 	first.await("the second scheduler", func(e store.Event) bool {
 		return e.Node == "node-02" && e.State == "Upgrading" && strings.Contains(e.Message, "kube-scheduler v1.36.3")
 	})
@@ -74,7 +78,6 @@ func TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled(t *testing.T) 
 	if !strings.Contains(r.out, "DaemonSet kube-proxy is updated") {
 		t.Error("no event names a manifest that was applied")
 	}
-	s.command("--kubernetes", "inventory", "--dry-run").says(t, exitUsage, "different versions in the inventory (none: node-01", "--kubernetes")
 	s.command("--kubernetes", "v1.36.3", "--yes").says(t, exitDone, "5 done")
 }
 
