@@ -88,6 +88,8 @@ func TestBootstrapStepsTakeAClusterWithoutACNIToReady(t *testing.T) {
 	if _, err := s.Kubernetes("prod").Client.AppsV1().DaemonSets("kube-system").Get(t.Context(), "cni", metav1.GetOptions{}); err != nil {
 		t.Error(err)
 	}
+	s.command(exitDone, "cluster", "bootstrap", "prod", "--dry-run").
+		isShown(t, "docs/bootstrap.md", "provision cluster bootstrap k8s-prod --dry-run", "helm", needs.Cached(t, "helm"), "runs flux", "runs sh")
 	s.scriptEndsWith("")
 	s.command(exitRefused, "install", "prod") // nobody confirms the step
 	last := states(lastEvents(t, s.command(exitDone, "install", "prod", "--yes", "-o", "json").out))

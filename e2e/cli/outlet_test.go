@@ -17,12 +17,15 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-const community = "c0mmunity-of-the-test"
+const (
+	community  = "c0mmunity-of-the-test"
+	powerGuide = "docs/without-a-bmc.md"
+)
 
 // fromPowerGuide returns the block of the guide that has a text, with the test's values in place of the guide's.
 func fromPowerGuide(t *testing.T, has string, pairs ...string) string {
 	t.Helper()
-	for _, s := range userdocs.Snippets(t, "../..", "docs/without-a-bmc.md") {
+	for _, s := range userdocs.Snippets(t, "../..", powerGuide) {
 		if s.Inline || !strings.Contains(s.Text, has) {
 			continue
 		}
@@ -102,10 +105,10 @@ func prodOf(controlPlanes, workers int) fleet.Config {
 func TestARackBehindAPDUGoesFromOffToReady(t *testing.T) {
 	t.Parallel()
 	r := newPDURack(t, prodOf(3, 1), 0, 1, 2, 3)
-	r.do("", "bmc power status --cluster prod").says(t, exitDone, "Off")
+	r.do("", "bmc power status --cluster prod").isShown(t, powerGuide, "provision bmc power status --cluster k8s-prod", "10.99.0.5", r.pdu.Address())
 	r.do("", "plan --cluster prod").says(t, exitDone, "POWER DRIVER")
 	r.do("", "install --cluster prod").says(t, exitRefused, "--yes")
-	r.do("", "install --cluster prod --yes").says(t, exitDone)
+	r.do("", "install --cluster prod --yes").isShown(t, powerGuide, "provision install --cluster k8s-prod")
 	seen, err := fleet.ReadStatus(strings.NewReader(r.do("", "status -o json").out))
 	if err != nil {
 		t.Fatal(err)

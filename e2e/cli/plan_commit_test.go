@@ -137,6 +137,7 @@ func plansWithoutTheKeys(t *testing.T, recipient, lack string) {
 		s.replace("nodes/prod/_defaults.yaml", before, "v1.13.9")
 		s.write("configs/prod/worker/50-sysctls.yaml", "machine: {sysctls: {vm.a: b}}\n")
 	})
+	s.plan(commit).isShown(t, "docs/gitops.md", `provision plan --cluster k8s-prod --commit "$(git rev-parse HEAD)"`, "k8s-prod", "prod")
 	_, environ := shellWorld(t)
 	s.runner = slices.Concat(environ, []string{"PROVISION_SERVER=https://" + s.address, "RUNNER_TEMP=" + t.TempDir(), "SOPS_AGE_KEY_FILE=" + t.TempDir() + "/none"})
 	withToken := map[string]string{

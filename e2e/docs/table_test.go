@@ -18,6 +18,7 @@ var rules = []rule{
 	{match: re(`docker .*`), way: excused, by: "lines of `talosctl`, `kubectl`, `docker`, `ssh` and `git clone`"},
 	{match: re(`cd deploy/compose`), way: executed},
 	{match: re(`mkdir config|cp (-r )?\.\./\.\./docs/\S+ config/|cp secrets\.env\.example .*`), way: executed, as: `cd deploy/compose && ${0}`},
+	{match: re(`sudo provision version`), way: executed},
 	{match: re(`sudo provision state backup before\.backup --config \S+`), way: executed},
 
 	{page: "docs/operations.md", match: re(`sudo (cp|chown|chmod|systemctl) .*|cd /etc/provision|sudo provision status`), way: elsewhere, by: "TestTheManualLeadsFromTheFolderOfInitToTheService"},
@@ -40,6 +41,8 @@ var rules = []rule{
 
 	// The host.
 	{match: re(`export BMC_PASSWORD=(…|\.\.\.)`), way: executed, after: `test -n "$BMC_PASSWORD"`},
+
+	{page: "docs/without-a-bmc.md", match: re(`provision (bmc power status|install) --cluster k8s-prod`), way: elsewhere, by: "TestARackBehindAPDUGoesFromOffToReady"},
 
 	// The commands of bmc.md are executed line by line in the tests of their package.
 	{match: re(`provision bmc power status --cluster k8s-prod`), way: executed},
