@@ -65,7 +65,7 @@ func TestTheOnlyClusterIsInstalledAndShownWithoutItsName(t *testing.T) {
 	if diff := cmp.Diff([]int{0, 1}, powerOns(f)); diff != "" {
 		t.Errorf("power-ons (-want +got):\n%s", diff)
 	}
-	command("install").says(t, exitDone, "Type yes", "provision status --cluster demo")
+	command("install").says(t, exitDone, "Type yes", "provision cluster init --cluster demo")
 	command("hold demo/node-01 --reason fans")
 	command("release -n node-01")
 	command("bmc boot http node-01 http://127.0.0.1/x")

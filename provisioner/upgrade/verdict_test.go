@@ -34,7 +34,7 @@ var verdictCases = []struct {
 	{"gone for good", diesForGood, "v1.13.4", true, upgrade.VerdictGone, "even after a power cycle", 1, 1},
 	{"wrong version", bootsOther, "v1.13.4", false, upgrade.VerdictWrongVersion, "runs v1.10.1", 2, 2},
 	{"wrong schematic (home-operations/tuppr#478)", otherSchematic, "v1.13.4", false, upgrade.VerdictWrongSchematic, schematicB, 2, 2},
-	{"never ready", staysUnready, "v1.13.4", false, upgrade.VerdictNotReady, "ready: false", 1, 1},
+	{"never ready", staysUnready, "v1.13.4", false, upgrade.VerdictNotReady, "is not ready", 1, 1},
 	{"another machine at its address", swapped, "v1.13.4", false, upgrade.VerdictOtherMachine, "uuid-of-another", 1, 1},
 	{"drain failed before the installation (siderolabs/talos#9882)", drainStuck, "v1.13.4", false, upgrade.VerdictDrain, "default/web-0", 1, 1},
 	{"reboot refused", refusesReboot, "v1.13.4", false, upgrade.VerdictNeverRebooted, "locked", 1, 1},
