@@ -136,6 +136,9 @@ func (o *Own) Holds(ctx context.Context) ([]store.Hold, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !slices.ContainsFunc(holds, func(h store.Hold) bool { return h.Removed }) {
+		return holds, nil // a running command polls this, and leftovers reads every machine
+	}
 	left, err := o.leftovers()
 	return slices.DeleteFunc(holds, func(h store.Hold) bool {
 		return slices.ContainsFunc(left.Holds, func(ended store.Hold) bool { return ended.MachineID() == h.MachineID() })
