@@ -2,9 +2,8 @@ package daemon
 
 import (
 	"context"
-	"errors"
-
 	"encoding/json"
+	"errors"
 
 	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory/source"

@@ -68,7 +68,7 @@ func (c *removalChange) Apply(ctx context.Context, w *upgrade.Work) error {
 		if step.do == nil {
 			continue
 		}
-		if err := w.Step(ctx, fmt.Sprintf("step %d of %d: %s", i+1, len(steps), step.what)); err != nil {
+		if err := w.Step(ctx, fmt.Sprintf("%s (step %d of %d)", step.what, i+1, len(steps))); err != nil {
 			return err
 		}
 		if err := step.do(ctx, c.planned); err != nil {
