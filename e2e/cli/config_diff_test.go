@@ -16,6 +16,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/object"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/internal/testutil/gittest"
 )
 
 func TestI9OnlyPlainValuesAreShownAndOnlyByTheDiff(t *testing.T) {
@@ -71,10 +72,7 @@ func commitAll(t *testing.T, repository *gogit.Repository) string {
 func TestBesideADaemonACommandNamesItsCommitAndWarnsOfALocalEdit(t *testing.T) {
 	t.Parallel()
 	s := newPatchedSite(t, fleet.Config{Clusters: oneAndOne})
-	repository, err := gogit.PlainInitWithOptions(folderOf(s.Fleet), &gogit.PlainInitOptions{InitOptions: gogit.InitOptions{DefaultBranch: "refs/heads/main"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	repository := gittest.Init(t, folderOf(s.Fleet))
 	commit := commitAll(t, repository)
 	edit(t, s.Fleet, "provision.yaml", "talos:\n", fmt.Sprintf("serve:\n  git: {url: 'file://%s', branch: main, path: nodes, allow: {%s}}\ntalos:\n", folderOf(s.Fleet), allowBMCFiles(s.Fleet)))
 	startDaemon(t, s.Fleet)

@@ -20,6 +20,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/testutil/gittest"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -151,9 +152,7 @@ func newSignedRepository(t *testing.T) *signedRepository {
 	}
 	writeFile(t, r.key, string(pem.EncodeToMemory(block)))
 	writeFile(t, r.signer, "ann@example.com "+string(ssh.MarshalAuthorizedKey(key)))
-	if r.repo, err = gogit.PlainInitWithOptions(r.dir, &gogit.PlainInitOptions{InitOptions: gogit.InitOptions{DefaultBranch: "refs/heads/main"}}); err != nil {
-		t.Fatal(err)
-	}
+	r.repo = gittest.Init(t, r.dir)
 	return r
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/object"
 	"golang.org/x/crypto/ssh"
 
+	"github.com/talos-provision/provision/internal/testutil/gittest"
 	"github.com/talos-provision/provision/inventory/source"
 )
 
@@ -34,9 +35,7 @@ type upstream struct {
 func newUpstream(t *testing.T) *upstream {
 	t.Helper()
 	u := &upstream{dir: filepath.Join(t.TempDir(), "repo")}
-	var err error
-	u.repo, err = gogit.PlainInitWithOptions(u.dir, &gogit.PlainInitOptions{InitOptions: gogit.InitOptions{DefaultBranch: "refs/heads/main"}})
-	must(t, err)
+	u.repo = gittest.Init(t, u.dir)
 	return u
 }
 
