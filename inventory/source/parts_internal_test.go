@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/sha1"
 	"encoding/binary"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,6 +20,25 @@ import (
 	"github.com/go-git/go-git/v5/storage/memory"
 	"github.com/google/go-cmp/cmp"
 )
+
+func TestALinkThatIsReplacedJustBeforeItsWatchLeadsToTheNewFolder(t *testing.T) {
+	t.Parallel()
+	link := filepath.Join(t.TempDir(), "current")
+	if err := os.Symlink("old", link); err != nil {
+		t.Fatal(err)
+	}
+	end := resolvePath(link, func(element string) {
+		if filepath.Base(element) != "current" {
+			return
+		}
+		if err := errors.Join(os.Remove(link), os.Symlink("new", link)); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if filepath.Base(end) != "new" {
+		t.Errorf("the path leads to %s, want the new folder", end)
+	}
+}
 
 func TestTheWayToAFolder(t *testing.T) {
 	t.Parallel()
@@ -42,7 +62,8 @@ func TestTheWayToAFolder(t *testing.T) {
 		"gone/in":  {"nowhere/in", "gone nowhere nowhere/in"},
 		"round/in": {"round/in", strings.TrimSpace(strings.Repeat("round ", maxLinks+1))},
 	} {
-		way, end := wayTo(filepath.Join(base, path))
+		var way []string
+		end := resolvePath(filepath.Join(base, path), func(element string) { way = append(way, element) })
 		var inside []string
 		for _, p := range way {
 			if rest, ok := strings.CutPrefix(p, base+"/"); ok && rest != "" {

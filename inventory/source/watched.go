@@ -39,12 +39,10 @@ func (w *watched) close() { _ = w.watcher.Close() }
 // begin begins a walk, and returns the real path of the tree. It watches the path to the tree
 // first, so that a replacement during the walk is noticed.
 func (w *watched) begin(folder string) string {
-	way, real := wayTo(folder)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.way, w.tree, w.seen = map[string]bool{}, map[string]bool{}, map[string]bool{}
-	w.follow(way)
-	return real
+	return resolvePath(folder, w.watchElement)
 }
 
 // folder is called for each folder of the tree.
@@ -60,17 +58,14 @@ func (w *watched) file(folder, name string) {
 	if !filepath.IsAbs(name) {
 		name = filepath.Join(folder, name)
 	}
-	way, _ := wayTo(name)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.follow(way)
+	resolvePath(name, w.watchElement)
 }
 
-func (w *watched) follow(way []string) {
-	for _, path := range way {
-		w.way[path] = true
-		w.add(filepath.Dir(path), false)
-	}
+func (w *watched) watchElement(path string) {
+	w.way[path] = true
+	w.add(filepath.Dir(path), false)
 }
 
 // end ends a walk, and removes the watches of folders that were not in it.
@@ -151,8 +146,9 @@ func (w *watched) counts(event fsnotify.Event) bool {
 // maxLinks limits the symbolic links on the way to a folder, like the kernel.
 const maxLinks = 40
 
-// wayTo returns every path that determines where an absolute path leads, and its current end.
-func wayTo(path string) (way []string, end string) {
+// resolvePath returns where an absolute path leads. It visits each element before it reads it, so that a watch set by
+// visit reports every replacement of a link that the result does not reflect.
+func resolvePath(path string, visit func(element string)) string {
 	const root = string(filepath.Separator)
 	split := func(p string) []string { return strings.Split(filepath.Clean(p), root) }
 	here, rest := root, split(path)
@@ -167,19 +163,19 @@ func wayTo(path string) (way []string, end string) {
 			continue
 		}
 		next := filepath.Join(here, name)
-		way = append(way, next)
+		visit(next)
 		target, err := os.Readlink(next)
 		if err != nil { // not a link, or missing
 			here = next
 			continue
 		}
 		if links++; links > maxLinks {
-			return way, path
+			return path
 		}
 		if filepath.IsAbs(target) {
 			here = root
 		}
 		rest = append(split(target), rest...)
 	}
-	return way, here
+	return here
 }
