@@ -82,7 +82,11 @@ func TestI9AllSecretsOfARealAPIServerAreRotatedAndNoneIsShown(t *testing.T) {
 		}
 	}
 
-	s.rotate(exitDone)
+	done := s.rotate(exitDone)
+	done.says(t, exitDone, "delete the recovery copy /")
+	if strings.Contains(done.out+done.err, "keys is not verified") {
+		t.Errorf("the secrets that each pass checks are called unverified:\n%s%s", done.out, done.err)
+	}
 	next := s.bundle()
 	for _, name := range rotation.Rotatable() {
 		if next.Value(name) == s.first.Value(name) {

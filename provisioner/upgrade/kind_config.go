@@ -108,7 +108,7 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	if !slices.ContainsFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role == ControlPlane && len(n.Stops) > 0 }) {
 		plan.Findings = withoutTwoMembers(plan.Findings)
 	}
-	plan.Findings = slices.Concat(plan.Findings, trust, breakingFindings(plan), observerFindings(plan))
+	plan.Findings = slices.Concat(plan.Findings, trust, breakingFindings(plan), k.observerFindings(plan))
 	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		d := p.machine.Drift
 		r.API, r.Config, r.NewHost, r.Keys, r.Component = Lifecycle, d.Digest, d.NewHost, d.Keys, componentStaged
