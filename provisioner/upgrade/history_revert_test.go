@@ -121,6 +121,9 @@ func TestOnlyAnOperatorDowngradesAfterOtherReverts(t *testing.T) {
 				if h.judgeEnd(); len(h.blockers()) > 0 {
 					t.Errorf("%q are left after the downgrade", h.blockers())
 				}
+				if got, want := h.records["w-1"].Message, "downgraded from "+ahead+" to "+tt.later; got != want {
+					t.Errorf("w-1 ends with %q, want %q", got, want)
+				}
 			})
 		})
 	}

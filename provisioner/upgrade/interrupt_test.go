@@ -83,7 +83,7 @@ func TestAnInterruptedRunGoesOn(t *testing.T) {
 		if !errors.Is(err, context.Canceled) || result.Complete || !slices.Equal(result.Cordoned(), []string{"w-1"}) {
 			t.Fatalf("%+v %v", result, err)
 		}
-		if w.locked != "" || w.run.Stopped == "" || w.records["w-1"].State != upgrade.Rebooting {
+		if w.locked != "" || w.run.Stopped != "it was interrupted" || w.records["w-1"].State != upgrade.Rebooting {
 			t.Errorf("%q %+v %+v", w.locked, w.run, w.records["w-1"])
 		}
 		time.Sleep(7 * 24 * time.Hour)

@@ -8,6 +8,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -187,10 +188,12 @@ func ifEvictable(step handler, next State) handler {
 			return step(ctx, n)
 		}
 		switch object, err := n.r.nodeObject(ctx, n.record.KubernetesName); {
+		case err != nil && next == Cordoned:
+			return transition{State: next, Message: fmt.Sprintf("%s: %v", kinds.NotCordoned, err)}, ctx.Err()
 		case err != nil:
-			return transition{State: next, Message: fmt.Sprintf("it is not drained: %v", err)}, ctx.Err()
+			return transition{State: next, Message: fmt.Sprintf("%s: %v", kinds.NotDrained, err)}, ctx.Err()
 		case !object.Ready && next == Drained:
-			return transition{State: next, Message: "it is not drained, because it is not Ready"}, nil
+			return transition{State: next, Message: kinds.NotDrained + ", because it is not Ready"}, nil
 		}
 		return step(ctx, n)
 	}

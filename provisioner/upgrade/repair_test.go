@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -227,6 +228,12 @@ func TestTheOnlyControlPlaneIsRepairedWithoutKubernetes(t *testing.T) {
 			t.Error(err)
 		}
 		wantRepaired(w, "/")
+		for _, e := range w.events {
+			label := rollout.Kind{}.Label(e.State, e.Message)
+			if e.Node == "cp-1" && strings.Contains(e.Message, errAway.Error()) && (label == "Cordoned" || label == "Drained") {
+				t.Errorf("%q is shown as %s", e.Message, label)
+			}
+		}
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -64,6 +65,9 @@ func TestUpgradesAClusterOneMinor(t *testing.T) {
 			if e.Node == "w-1" && (len(states) == 0 || states[len(states)-1] != e.State) {
 				states = append(states, e.State)
 			}
+		}
+		if !slices.ContainsFunc(w.events, func(e store.Event) bool { return rollout.Kind{}.Label(e.State, e.Message) == "Drained" }) {
+			t.Error("no completed drain is shown as Drained")
 		}
 		want := []string{"Gated", "Cordoned", "Drained", "Upgrading", "Rebooting", "Verifying", "Uncordoned", "Upgraded"}
 		if diff := cmp.Diff(want, states); diff != "" {

@@ -58,7 +58,8 @@ See also the [state transitions](moves.md).
 {{ end }}
 JSON always has these states. Output for people names what happened: Gated is shown as Started, Uncordoned as Verified, a skipped cordon as
 Proceeding, a skipped drain as Undrained, and a turn that was given up as Stopped. The suspension of a cluster has the state Held and is shown
-as Suspended, and its end has the state Pending and is shown as Resumed.
+as Suspended, and its end has the state Pending and is shown as Resumed. While a node is changed after the drain step, tables show
+it as Proceeding.
 
 A node that fails during a rollout has a [verdict](rollouts.md#verdicts).
 

@@ -34,6 +34,8 @@ var outcomes = []struct{ state, messagePrefix, label string }{
 	{"Gated", "", "Started"},
 	{"Cordoned", NotCordoned, "Proceeding"},
 	{"Drained", NotDrained, "Undrained"},
+	{"Drained", "drained", "Drained"},
+	{"Drained", "", "Proceeding"},  // a later message does not tell whether the drain was skipped
 	{"Uncordoned", "", "Verified"}, // also a node that was never cordoned gets here
 	{"Pending", GivenBack, "Stopped"},
 	{"Pending", EndedWithout, "Stopped"},

@@ -11,6 +11,8 @@ func TestALabelSaysWhatHappened(t *testing.T) {
 		{"", "Held", "ada holds it: its backup is suspended for a week", "Held", "Held"},
 		{"", "Pending", "prod" + WasResumed + "ada", "Resumed", "Pending"},
 		{"removal", "Cordoned", NotCordoned, "Proceeding", "Cordoned"},
+		{"talos", "Drained", "drained", "Drained", "Drained"},
+		{"talos", "Drained", "installing", "Proceeding", "Cordoned"},
 		{"reboot", "Drained", NotDrained, "Undrained", "Drained"},
 		{"config", "Uncordoned", "the change is confirmed", "Verified", "Uncordoned"},
 		{"config", "Upgraded", "", "Applied", "Upgraded"},
