@@ -9,7 +9,35 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
+
+// holdAddressTakers holds each node whose machine config has the ip of another node that is running, and would cut it off.
+// Nodes that are reinstalled together may exchange their addresses.
+func (c *Controller) holdAddressTakers(ctx context.Context, plan *Plan) {
+	owners := map[string]string{}
+	for _, n := range c.current().of(plan.Cluster) {
+		owners[n.IP] = n.Name
+	}
+	for _, p := range plan.Nodes {
+		if p.getsConfig() {
+			delete(owners, p.node.IP)
+		}
+	}
+	for i, p := range plan.Nodes {
+		if !p.getsConfig() {
+			continue
+		}
+		for _, use := range p.config.AddressUses(p.node) {
+			address := use.Address.String()
+			taken := use.Kind == inventory.AddressConfig && owners[address] != "" && address != p.host
+			if taken && c.opts.Prober.Probe(ctx, address).State == talos.Configured {
+				f := held(CauseMachineConfig, "its machine config has the address %s, at which %s is running", address, owners[address])
+				plan.Nodes[i] = p.refuseConfig(f, "correct the address in its machine config or its patches, or the ip in the node files")
+			}
+		}
+	}
+}
 
 // judgeAddresses warns of each node that a run would give an address that is in use. It holds none, because a machine
 // that replaces a dead one may keep its address.

@@ -25,12 +25,13 @@ func (p PlanNode) getsConfig() bool {
 	return (p.Action == ActionInstall || p.Action == ActionConfigure) && p.config.Data() != nil
 }
 
-// judgeJoining holds each node whose machine config has versions that do not fit its Talos or its cluster, or secrets that
-// the cluster rejects (I12).
+// judgeJoining holds each node whose machine config has versions that do not fit its Talos or its cluster, secrets that
+// the cluster rejects, or the address of a running node (I12).
 func (c *Controller) judgeJoining(ctx context.Context, plan *Plan, known *machines.Known) {
 	if !slices.ContainsFunc(plan.Nodes, PlanNode.getsConfig) {
 		return
 	}
+	c.holdAddressTakers(ctx, plan)
 	staying := c.stayingControlPlanes(*plan, known)
 	var running runningSecrets
 	var reading sync.WaitGroup // so that a silent control plane costs one timeout
