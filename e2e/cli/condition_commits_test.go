@@ -81,6 +81,9 @@ func TestResumeNeedsNoDaemonAndNoTerminalWithinTheApprovedPlan(t *testing.T) {
 	edit(t, s.Fleet, "nodes/_defaults.yaml", before, broken)
 	s.command(append([]string{"--single-node", "--yes"}, withoutKubernetes...)...).says(t, exitFailed)
 	s.provision("resume", "--dry-run").says(t, exitDone, "node-02")
+	swapFiles(t, s.Fleet, "prod/node-01.yaml", "prod/node-02.yaml") // I11
+	s.provision("resume", "--yes").says(t, exitRefused, string(upgrade.CodeWrongMachine))
+	swapFiles(t, s.Fleet, "prod/node-01.yaml", "prod/node-02.yaml")
 	s.provision("resume").says(t, exitFailed)
 	if c := shownCondition(t, s.Fleet); s.machine("node-02").Installers() != 2 || !c.Has(web.BlockerRolloutFailed) {
 		t.Fatalf("%d installers have run, and the condition is %+v", s.machine("node-02").Installers(), c)

@@ -42,7 +42,7 @@ func (r *resumption) continueJob(ctx context.Context) error {
 		wipe.OutsideWindow = r.changes.OutsideWindow
 		wipe.NoSnapshot = wipe.NoSnapshot || r.changes.NoSnapshot
 		wipe.NoHealth = wipe.NoHealth || r.changes.NoHealth
-		err = s.wipeDisks(ctx, *wipe, "")
+		err = s.runWipe(ctx, wipe, r.readInventory, "")
 	case r.reinstalls():
 		err = r.continueInstall(ctx)
 	default: // the cluster's record has its snapshot and its flags
@@ -55,6 +55,13 @@ func (r *resumption) continueJob(ctx context.Context) error {
 		defer s.tellCondition(ctx, d)
 		return r.liftUnlessRenewed(ctx, d, earlier)
 	})
+}
+
+// readInventory selects no node. The daemon looks up the stored one, and explains it if its file is gone.
+func (r *resumption) readInventory() (err error) {
+	r.s.selected = nil
+	r.s.tree, err = r.s.loadInventory(r.s.config)
+	return err
 }
 
 // liftUnlessRenewed leaves a cluster suspended if somebody has suspended it during the job, which may have taken hours (I19).
@@ -92,6 +99,7 @@ func (r *resumption) continueInstall(ctx context.Context) error {
 	f, request := &r.s.flags, *r.plan.Install
 	request.OutsideWindow = r.changes.OutsideWindow
 	f.nodes, f.until, f.maxFailures = request.Nodes, request.Until, request.MaxFailures
+	f.reinstall = request.Reinstall
 	if !f.dryRun && !f.yes && !r.s.terminal && !r.reinstalls() {
 		say(r.s.errOut, "the stopped installation needs a confirmation, and there is no terminal: run `%s`\n", f.propose("install", "--yes"))
 		return nil

@@ -79,9 +79,14 @@ func (s *session) wipeDisks(ctx context.Context, r web.WipeRequest, kubeconfig s
 		r.Node, s.selected = s.selected[0].Name, nil // a wipe boots no node
 		return nil
 	}
+	return s.runWipe(ctx, &r, read, kubeconfig)
+}
+
+// runWipe uses the request as read has left it.
+func (s *session) runWipe(ctx context.Context, r *web.WipeRequest, read func() error, kubeconfig string) error {
 	n := need{duty: s.unlessDry(daemon.Works), read: read, kubeconfig: kubeconfig, inUse: exitRefused}
 	return s.withInventory(ctx, n, func(ctx context.Context, d client) error {
-		return s.runJob(ctx, d, &wipeJob{s: s, wiper: d, request: r})
+		return s.runJob(ctx, d, &wipeJob{s: s, wiper: d, request: *r})
 	})
 }
 

@@ -30,11 +30,11 @@ var removalJobs = manualJob[web.RemovalRequest, *removalOp, web.RemovalInfo]{(*D
 
 func (d *Daemon) newRemoval(ctx context.Context, r web.RemovalRequest, by string) (*removalOp, error) {
 	g := d.pinned(ctx)
-	removal, err := d.host.Removal(ctx, r, by, g, d.published)
+	machine, err := d.identifyTarget(ctx, g, r.Cluster, r.Node)
 	if err != nil {
 		return nil, err
 	}
-	machine, err := d.identifyTarget(ctx, g, r.Cluster, r.Node)
+	removal, err := d.host.Removal(ctx, r, by, g, d.published)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
@@ -72,6 +73,7 @@ func (d *Daemon) planContinuation(ctx context.Context, g source.Generation, clus
 		plan.Withdrawn = true
 	case run.unfinished():
 		plan.Rollout = new(continuationOf(run, request, started.Run == run.ID))
+		return plan, checkStoredSelection(g.Tree, *plan.Rollout)
 	case !withdrawn && slices.ContainsFunc(run.records, func(n upgrade.Record) bool { return n.Verdict == upgrade.VerdictUndone }):
 		if started.Run != run.ID {
 			request = web.UpgradeRequest{Cluster: cluster, Config: true}
@@ -83,6 +85,20 @@ func (d *Daemon) planContinuation(ctx context.Context, g source.Generation, clus
 		plan.Rollout = &request
 	}
 	return plan, nil
+}
+
+// checkStoredSelection explains a node name that the operator has not typed now, so that it is not reported as a typo.
+func checkStoredSelection(tree *inventory.Tree, r web.UpgradeRequest) error {
+	for _, hostlist := range []string{r.Nodes, r.Exclude} {
+		if hostlist == "" {
+			continue
+		}
+		if _, err := tree.Select(inventory.Selection{Nodes: []string{hostlist}}); err != nil {
+			missing := fmt.Errorf("the unfinished rollout of %s names %s, and a file of that list was renamed or deleted", r.Cluster, hostlist)
+			return web.Invalid(missing, rollout.RestoreNamesHint(r.Cluster))
+		}
+	}
+	return nil
 }
 
 // stoppedInstall returns the request for those nodes of a stopped installation that the inventory still has, or nil.
@@ -170,7 +186,7 @@ func (d *Daemon) wasApproved(plan upgrade.Plan) bool {
 		return false
 	}
 	return !slices.ContainsFunc(plan.Approval().Machines, func(m approval.Machine) bool {
-		entry, _ := run.Approved.Find(m.Node, "")
+		entry, _ := run.Approved.Find(m.Node, m.ID)
 		return len(entry.Changes) == 0 || m.Target != "" && m.Target != entry.Target
 	})
 }

@@ -93,12 +93,19 @@ func (d *Daemon) findNodeJob(ctx context.Context, cluster string) (plan web.Resu
 // identifyTarget returns the machine behind the node of a removal or a wipe, as record.StartedJob keeps it.
 func (d *Daemon) identifyTarget(ctx context.Context, g source.Generation, cluster, name string) (json.RawMessage, error) {
 	nodes := nodesIn(g, cluster)
+	if len(nodes) == 0 { // the job reports the unknown cluster
+		return nil, nil
+	}
+	job, stored, err := d.readUnfinishedJob(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+	if stored != nil && stored.Machine != nil && job.Target == name {
+		return stored.Machine, refuseOtherMachine(job, stored.Machine, nodes)
+	}
 	i := slices.IndexFunc(nodes, func(n inventory.Node) bool { return n.Name == name })
 	if i < 0 {
 		return json.Marshal(store.Machine{})
-	}
-	if err := d.refuseOtherMachine(ctx, nodes[i]); err != nil {
-		return nil, err
 	}
 	found, err := machines.At(d.opts.Store, nodes[i])
 	if err != nil {
@@ -107,23 +114,31 @@ func (d *Daemon) identifyTarget(ctx context.Context, g source.Generation, cluste
 	return json.Marshal(found.Machine)
 }
 
-// refuseOtherMachine keeps an unfinished removal or wipe from continuing on a machine that has since got its node's name (I11).
-func (d *Daemon) refuseOtherMachine(ctx context.Context, n inventory.Node) error {
-	job, stored, err := d.readUnfinishedJob(ctx, n.Cluster)
-	if stored == nil || stored.Machine == nil || job.Target != n.Name {
-		return err
-	}
+// refuseOtherMachine lets an unfinished removal or wipe continue only while its node's name means the same machine (I11).
+func refuseOtherMachine(job web.Job, machine json.RawMessage, nodes []inventory.Node) error {
 	var ordered store.Machine
-	if err := json.Unmarshal(stored.Machine, &ordered); err != nil {
+	if err := json.Unmarshal(machine, &ordered); err != nil {
 		return err
 	}
-	if isMachine(n, ordered) {
+	named := slices.IndexFunc(nodes, func(n inventory.Node) bool { return n.Name == job.Target })
+	renamed := slices.IndexFunc(nodes, func(n inventory.Node) bool { return isMachine(n, ordered) })
+	var change string
+	switch {
+	case named >= 0 && isMachine(nodes[named], ordered):
 		return nil
+	case named >= 0:
+		change = "has changed, and may now describe another machine"
+	case renamed >= 0:
+		change = "was renamed to " + nodes[renamed].Name
+	case rollout.Of(job.Kind).Removes: // a removal needs no file
+		return nil
+	default:
+		change = "was deleted"
 	}
 	return &web.Error{
 		Code:    web.CodePlanChanged,
-		Message: fmt.Sprintf("refused, and nothing was touched: the file of %s has changed since its %s began, and may now describe another machine", n.Name, job.What()),
-		Hint:    fmt.Sprintf("revert that change, or give up the %s with `%s`", job.What(), condition.GiveUpCommand(n.Cluster, n.Name)),
+		Message: fmt.Sprintf("refused, and nothing was touched: since the %s of %s began, its file %s", job.What(), job.Target, change),
+		Hint:    fmt.Sprintf("revert that change, or give up the %s with `%s`", job.What(), condition.GiveUpCommand(job.Cluster, job.Target)),
 	}
 }
 

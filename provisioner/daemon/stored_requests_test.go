@@ -1,11 +1,15 @@
 package daemon
 
 import (
+	"encoding/json"
 	"testing"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestI11AnUnfinishedJobOnlyContinuesOnItsMachine(t *testing.T) {
@@ -32,6 +36,34 @@ func TestI11AnUnfinishedJobOnlyContinuesOnItsMachine(t *testing.T) {
 		ordered := machines.New(nil, nil).Find(tt.before, identity.Facts{}).Machine
 		if got := isMachine(tt.now, ordered); got != tt.want {
 			t.Errorf("%s: the job continues: %t, want %t", name, got, tt.want)
+		}
+	}
+}
+
+func TestOnlyARemovalContinuesWithoutItsNodeFile(t *testing.T) {
+	t.Parallel()
+	renamed := inventory.Node{Cluster: "prod", Name: "crane", Serial: "S4711", IP: "10.0.0.2"}
+	other := inventory.Node{Cluster: "prod", Name: "node-03", Serial: "S0815", IP: "10.0.0.3"}
+	before := renamed
+	before.Name = "node-02"
+	machine, err := json.Marshal(machines.New(nil, nil).Find(before, identity.Facts{}).Machine)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		kind      upgrade.Software
+		left      inventory.Node
+		continues bool
+	}{
+		{upgrade.SoftwareRemoval, other, true},
+		{upgrade.SoftwareRemoval, renamed, false},
+		{upgrade.SoftwareWipe, other, false},
+		{upgrade.SoftwareWipe, renamed, false},
+		{upgrade.SoftwareWipe, before, true},
+	} {
+		job := web.Job{Past: store.Past{Cluster: "prod", Kind: string(tt.kind), Target: "node-02"}}
+		if err := refuseOtherMachine(job, machine, []inventory.Node{tt.left}); (err == nil) != tt.continues {
+			t.Errorf("a %s with only %s in the inventory: %v", tt.kind, tt.left.Name, err)
 		}
 	}
 }

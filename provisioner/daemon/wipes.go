@@ -32,11 +32,11 @@ var wipeJobs = manualJob[web.WipeRequest, *wipeOp, web.WipeInfo]{(*Daemon).newWi
 
 func (d *Daemon) newWipe(ctx context.Context, r web.WipeRequest, by string) (*wipeOp, error) {
 	g := d.pinned(ctx)
-	wipe, err := d.host.Wipe(ctx, r, g, d.published)
+	machine, err := d.identifyTarget(ctx, g, r.Cluster, r.Node)
 	if err != nil {
 		return nil, err
 	}
-	machine, err := d.identifyTarget(ctx, g, r.Cluster, r.Node)
+	wipe, err := d.host.Wipe(ctx, r, g, d.published)
 	if err != nil {
 		return nil, err
 	}

@@ -114,6 +114,9 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	} else if kept := namesExcept(run.Excluded, unselected); len(kept) > 0 {
 		plan.Findings = append(plan.Findings, Find(CodeStillExcluded, "", "the unfinished %s excludes %s", kind.Noun, strings.Join(kept, ", ")))
 	}
+	if !other {
+		plan.Findings = append(plan.Findings, r.findRenamedNodes(run, plan.survey.Machines)...)
+	}
 	if run.ID != "" && !other && len(plan.tasks) > 0 && r.o.Wanted != nil {
 		if err := r.o.Wanted(ctx, plan.tasks[0].Record); err != nil {
 			plan.Withdrawn = err.Error()

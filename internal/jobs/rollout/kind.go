@@ -126,3 +126,8 @@ func SchematicValue(id string) string { return "schematic=" + id }
 
 // ResumeCommand returns the command that continues every kind of rollout, and lifts the suspensions of a cluster.
 func ResumeCommand(cluster string) string { return "provision resume --cluster " + cluster }
+
+// RestoreNamesHint is the remedy for an unfinished rollout whose nodes were renamed. `upgrade --abandon` ends every kind.
+func RestoreNamesHint(cluster string) string {
+	return "restore the node files under their former names until the rollout has ended, or end it with `provision upgrade --cluster " + cluster + " --abandon`"
+}
