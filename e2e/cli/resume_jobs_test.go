@@ -2,6 +2,10 @@ package cli_test
 
 import (
 	"context"
+	"encoding/json"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -9,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -59,6 +64,7 @@ func TestI18ResumeContinuesAJobWithTheFlagsThatBeganIt(t *testing.T) {
 				t.Errorf("after a swap of two files, resume lacks %q:\n%s%s", afterSwap, r.out, r.err)
 			}
 			swap()
+			s.provision("resume", "--exclude", "node-03", "--yes").says(t, exitUsage, "as a whole")
 			s.provision("resume", "--yes").says(t, exitDone)
 			if want := strings.Count(line, "node-0"); int(zeroed.Load()) < want || s.machine("node-02").LeftOn("/dev/vdb") != nil {
 				t.Errorf("%d disks were zeroed, want %d", zeroed.Load(), want)
@@ -92,4 +98,48 @@ func TestI19ASuspensionDuringAResumedJobOutlastsIt(t *testing.T) {
 	if c := shownCondition(t, s.Fleet); !c.Has(web.BlockerSuspended) {
 		t.Errorf("the condition is %+v", c)
 	}
+}
+
+func TestI24ThePrintedCommandsContinueOrEndARolloutThatResumeCannot(t *testing.T) {
+	t.Parallel()
+	s := faulty(t, func(m *fleet.Machine) { m.Faults.BrokenVersion = broken })
+	runPrinted := func(r result, more ...string) result {
+		t.Helper()
+		printed := regexp.MustCompile("`provision (upgrade [^`]*)`").FindStringSubmatch(r.err)
+		if printed == nil {
+			t.Fatalf("no command was printed: %+v", r)
+		}
+		return provision(t, slices.Concat(strings.Fields(printed[1]), more)...)
+	}
+	s.command(append([]string{"--to", broken, "--node", "node-02", "--single-node", "--yes"}, withoutKubernetes...)...).says(t, exitFailed)
+
+	backup, restored := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "state")
+	provision(t, "state", "backup", backup, "--config", s.ConfigFile()).says(t, exitDone)
+	provision(t, "state", "restore", backup, "--state", restored, "--config", s.ConfigFile()).says(t, exitDone)
+	withoutFlags := s.provision("resume", "--dry-run", "--state", restored)
+	runPrinted(withoutFlags, append([]string{"--dry-run"}, withoutKubernetes...)...).says(t, exitDone, "node-02")
+
+	move(t, s.Fleet, "prod/node-02.yaml", "prod/crane.yaml")
+	runPrinted(s.provision("resume"), "--config", s.ConfigFile()).says(t, exitDone)
+	s.provision("resume").says(t, exitDone)
+}
+
+func TestI12ANodeIsNotWipedForAConfigWithTheAddressOfARunningNode(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Clusters: prodOf(1, 2).Clusters})
+	swapFiles(t, s.Fleet, "prod/node-02.yaml", "prod/node-03.yaml") // their configs stay with the names
+	wantAction := func(reinstall string, want install.Action) {
+		t.Helper()
+		var plan install.Plan
+		r := s.provision("install", "--reinstall", reinstall, "--no-drain", "--dry-run", "-o", "json")
+		if err := json.Unmarshal([]byte(r.out), &plan); err != nil {
+			t.Fatalf("%v: %+v", err, r)
+		}
+		i := slices.IndexFunc(plan.Nodes, func(n install.PlanNode) bool { return n.Node == "node-02" })
+		if n := plan.Nodes[i]; n.Action != want {
+			t.Errorf("with --reinstall %s, node-02 has the action %s, want %s: %s", reinstall, n.Action, want, n.Reason)
+		}
+	}
+	wantAction("node-02", install.ActionHold)
+	wantAction("node-02,node-03", install.ActionInstall)
 }

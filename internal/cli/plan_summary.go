@@ -21,6 +21,8 @@ func rolloutHeading(p wholePlan, r web.Rollout) string {
 		heading = kind.Heading
 	}
 	switch {
+	case r.Automatic && p.Inventory.Daemon && len(r.Findings) > 0:
+		return heading // an obstacle may keep the daemon from it
 	case r.Automatic && p.Inventory.Daemon:
 		return heading + " (the daemon rolls this out)"
 	case p.inComment && !p.Inventory.Daemon, p.Condition != nil && p.Condition.Has(web.BlockerRolloutFailed, web.BlockerRolloutStopped, web.BlockerRolloutBlocked): // that has the command

@@ -10,8 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/jobs/commandline"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -83,6 +86,11 @@ func (r *resumption) run(ctx context.Context) (err error) {
 	switch {
 	case r.findJobNodes() != "" && r.changes.Exclude == r.findJobNodes():
 		return r.printLifted(r.giveUpJob(ctx))
+	case r.findJobNodes() != "" && r.changes.Exclude != "":
+		giveUp := s.flags
+		giveUp.exclude = r.findJobNodes()
+		return usageError("the unfinished job on %s can only be continued or given up as a whole: to spare a node, give it up with `%s`, and start a new one",
+			giveUp.exclude, giveUp.propose("resume"))
 	case r.plan.Rollout == nil && r.changes.Exclude != "":
 		return usageError("--exclude %s has no effect, because %s has no rollout to continue: omit it", r.changes.Exclude, s.flags.cluster)
 	case r.findJobNodes() != "" || r.before.Has(web.BlockerRestore):
@@ -142,6 +150,8 @@ func (r *resumption) lift(ctx context.Context, d client) (err error) {
 func (r *resumption) preview(ctx context.Context, d client) error {
 	if r.before.Cluster != "" {
 		printConditions(r.s.out, r.before)
+	} else {
+		say(r.s.out, "%s is not suspended\n", r.s.flags.cluster)
 	}
 	if r.plan.Withdrawn {
 		say(r.s.out, "The inventory no longer asks for the last rollout, so it would be ended.\n")
@@ -232,6 +242,17 @@ func (r *resumption) continueRollout(ctx context.Context, d client) error {
 type resumeJob struct {
 	*rolloutJob
 	r *resumption
+}
+
+// review names the command that takes the flags which a refusal may advise. A restored state has none of the earlier ones.
+func (j *resumeJob) review() error {
+	err := j.rolloutJob.review()
+	advisesFlag := func(f upgrade.Finding) bool { return strings.Contains(f.Hint, " --") && !strings.Contains(f.Hint, "`") }
+	if j.request.Continue && slices.ContainsFunc(j.planned.Blocked(), advisesFlag) {
+		command := commandline.OfRollout(rollout.Of(j.planned.Software), j.request) + " " + quotedWords(j.s.flags.location())
+		say(j.s.errOut, "To continue with a flag that resume lacks, add it to `%s`.\n", strings.TrimSpace(command))
+	}
+	return err
 }
 
 // confirm needs no terminal for what has been approved before.

@@ -17,7 +17,7 @@ func stopCommand(a *app) *cobra.Command {
 		Long: `stop halts the work on a cluster, whether the daemon or a command in another terminal is
 running it. Each machine is first brought to a state from which it can continue. It also
 suspends the cluster, even if nothing runs, until ` + "`provision resume`" + ` continues the work. A
-commit that withdraws every value of a stopped rollout ends it, and lifts the suspension too.
+stopped rollout also ends, and the suspension with it, when a commit reverts its change.
 
 Exit status: 0 stopped; 1 no daemon responds, or the state is unavailable; 2 nothing was
 active, or a usage or configuration error.`,

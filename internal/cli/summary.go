@@ -44,8 +44,12 @@ func (o outcome) print(w io.Writer) {
 // next returns a sentence with the command that is useful now.
 func (o outcome) next() string {
 	switch {
+	case len(o.Unfinished) > 0 && o.flags.reinstall != "": // a proposed command has no permissions, and would wipe nothing
+		return "The reinstallation is unfinished."
 	case len(o.Unfinished) > 0:
 		return "To resume: " + o.flags.propose("install")
+	case (len(o.Failed) > 0 || o.failed) && o.flags.reinstall != "":
+		return "When that is fixed, retry, and name each node that is not wiped yet with --reinstall: " + o.flags.propose("install")
 	case len(o.Failed) > 0, o.failed:
 		return "When that is fixed, retry: " + o.flags.propose("install")
 	case len(o.Held) > 0:

@@ -157,3 +157,14 @@ func TestAFoldedHostlistMeansTheSameNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUnfinishedReinstallationIsNotSentToAPlainInstall(t *testing.T) {
+	t.Parallel()
+	nodes := []store.Node{{Name: "a"}}
+	for _, s := range []install.Summary{{Unfinished: nodes}, {Failed: nodes}} {
+		next := outcome{Summary: s, flags: flags{cluster: "demo", reinstall: "a"}}.next()
+		if strings.Contains(next, "provision install") && !strings.Contains(next, "--reinstall") {
+			t.Errorf("%q would leave the node as it is, and report it as done", next)
+		}
+	}
+}

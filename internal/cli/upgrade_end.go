@@ -29,7 +29,11 @@ func (s *session) tellResult(result web.UpgradeInfo, done string) {
 		if !upgrade.State(n.State).GivenUp() {
 			continue
 		}
-		say(s.out, "\n%s %s: %s: %s\n  -> %s\n", n.Node, strings.ToLower(n.State), n.Message, n.Error, n.Hint)
+		reason := strings.TrimPrefix(n.Message, n.Node+" ")
+		if !strings.Contains(reason, n.Error) {
+			reason += ": " + n.Error
+		}
+		say(s.out, "\n%s %s: %s\n  -> %s\n", n.Node, strings.ToLower(n.State), reason, n.Hint)
 	}
 	for _, f := range result.Findings {
 		say(s.out, "\n%s\n", lines(f))

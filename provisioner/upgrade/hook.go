@@ -21,8 +21,8 @@ type BegunHook struct {
 }
 
 // hookFinding returns the finding for a step that failed.
-func hookFinding(failed *guard.HookError) Finding {
-	return Find(CodeHookFailed, failed.Node, "%v", failed)
+func (r *Runner) hookFinding(failed *guard.HookError) Finding {
+	return Find(CodeHookFailed, failed.Node, "%v", failed).in(r.o.Cluster)
 }
 
 // hookLedger keeps the begun hooks in the run.
@@ -69,7 +69,7 @@ func (r *Runner) runBeforeHooks(ctx context.Context, node string, record Record)
 	case !is:
 		return err
 	}
-	f := hookFinding(failed)
+	f := r.hookFinding(failed)
 	if err := r.hold(ctx, []Record{record}, f); err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (r *Runner) runBeforeHooks(ctx context.Context, node string, record Record)
 // hooks that are left. If a step fails, the hook stays begun, and the step runs again at the end.
 func (r *Runner) runAfterHooks(ctx context.Context, node string) (failures []Finding, err error) {
 	err = guard.After(ctx, r.o.Custom, hookLedger{r}, node, func(failed *guard.HookError) error {
-		f := hookFinding(failed)
+		f := r.hookFinding(failed)
 		failures = append(failures, f)
 		return r.publish(ctx, store.Event{Run: r.currentRun().ID, Cluster: r.o.Cluster, State: string(Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: f.Hint})
 	})

@@ -45,7 +45,7 @@ func TestAHookThatFailsBeforeTouchesNothing(t *testing.T) {
 			if !errors.Is(err, upgrade.ErrParked) || !strings.Contains(err.Error(), "failed: no such cluster") {
 				t.Fatal(err)
 			}
-			if len(result.Findings) != 1 || result.Findings[0].Code != upgrade.CodeHookFailed {
+			if len(result.Findings) != 1 || result.Findings[0].Code != upgrade.CodeHookFailed || !strings.Contains(result.Findings[0].Hint, "--cluster prod") {
 				t.Errorf("%+v", result.Findings)
 			}
 			if touched := w.touchedNodes(); len(touched) > 0 || len(h.left()) > 0 || len(w.run.Begun) > 0 {

@@ -17,7 +17,7 @@ how a rollout works.
 ## Reasons
 
 A rollout plan reports a code for each problem. If it blocks the run, nothing starts. If it blocks a node, the other
-nodes continue, and the exit status is 3. A [removal](../nodes.md#hold-a-node) has additional reasons, explained in its plan.
+nodes continue, and the exit status is 3. A [removal](../nodes.md#remove-a-node) has additional reasons, explained in its plan.
 
 | reason | blocks | meaning | fix |
 | --- | --- | --- | --- |
