@@ -264,6 +264,29 @@ func TestI18AContinuedReinstallationAsksTheGuardsAgain(t *testing.T) {
 	}
 }
 
+func TestI21AReinstallationThatARestartDropsIsNotDone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGuardedLab(t)
+		g.onEvent = func(e store.Event) {
+			if e.State == string(Identified) {
+				g.kill()
+			}
+		}
+		r := g.reinstall(1)
+		_, _ = g.run(g.start(), r) // it is killed
+		g.onEvent, r.Reinstall, r.Continued = nil, nil, true
+		c := g.start()
+		summary, err := g.run(c, r)
+		if err != nil || len(summary.Held) != 1 || len(g.deeds("", didWipe)) > 0 {
+			t.Fatalf("want one held node and no wipe: %+v, %v", summary, err)
+		}
+		if _, err := g.run(c, g.reinstall(1)); err != nil || len(g.deeds("", didWipe)) != 1 {
+			t.Errorf("a new order has not wiped it: %v", err)
+		}
+	})
+}
+
 func TestI18ADataLossNeedsItsApproval(t *testing.T) {
 	t.Parallel()
 	_, n, _ := inLife(t, &site{}, Pending, stepNone)

@@ -92,6 +92,10 @@ func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observatio
 		return p.refuse(refusal)
 	}
 	switch {
+	case request.Continued && !p.Reinstall && awaitsWipe(m, unfinished):
+		f := held(CauseConfigured, "it was not reinstalled, because the daemon restarted before the wipe began")
+		f.Hint = "confirm the wipe again: " + reinstallCommand(p.node, request)
+		return p.refuse(f)
 	case !interrupted, p.Reinstall && !m.Record.Reinstall: // a wipe is new work
 	case foundInstalledSince(m):
 	case !c.overtaken(p, m):

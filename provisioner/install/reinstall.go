@@ -11,6 +11,7 @@ import (
 	"github.com/blang/semver/v4"
 
 	"github.com/talos-provision/provision/internal/config/diskinfo"
+	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -133,11 +134,42 @@ func (c *Controller) checkSameMachine(p PlanNode, m *observation.Machine, unfini
 	case err != nil:
 		return held(CauseInternal, "read which machine run %s was reinstalling: %w", unfinished, err)
 	case before.ID == m.Known.ID || r.Run != unfinished || !r.Reinstall || !touched(r):
-		return nil
+		return c.checkApprovedName(p, m)
 	}
 	f := held(CauseIdentity, "run %s started reinstalling it, and its BMC at %s now reports another machine", unfinished, p.BMC)
 	f.Hint = "fix bmc.address or the cabling; to wipe this machine, pass it to --reinstall again"
 	return f
+}
+
+// checkApprovedName refuses a repeated command whose node name has since passed to another machine (I11).
+func (c *Controller) checkApprovedName(p PlanNode, m *observation.Machine) *Failure {
+	run, _, err := c.opts.Store.UnfinishedRun(p.Cluster, c.opts.Site)
+	if err != nil {
+		return held(CauseInternal, "read the unfinished run of %s: %w", p.Cluster, err)
+	}
+	approved := cmp.Or(run.Approved, &approval.Plan{})
+	byName, _ := approved.Find(p.Node, "")
+	byMachine, _ := approved.Find(p.Node, m.Known.ID)
+	isApproved := !m.Known.New && slices.Contains(byMachine.Changes, approval.Reinstall)
+	if isApproved || !slices.Contains(byName.Changes, approval.Reinstall) {
+		return nil
+	}
+	known, err := c.opts.Store.Machines()
+	if err != nil {
+		return held(CauseInternal, "read which machine run %s was reinstalling: %w", run.ID, err)
+	}
+	if !slices.ContainsFunc(known, func(k store.Machine) bool { return k.ID == byName.ID }) { // the run died before it stored one
+		return nil
+	}
+	f := held(CauseIdentity, "run %s was to reinstall another machine, which had the name %s then", run.ID, p.Node)
+	f.Hint = "check whether node files were swapped or renamed, and pass the present name of the machine that you mean to --reinstall"
+	return f
+}
+
+// awaitsWipe reports whether the unfinished run was to reinstall a running machine, and has not begun.
+func awaitsWipe(m *observation.Machine, unfinished string) bool {
+	r := m.Record
+	return r.Run == unfinished && r.Reinstall && m.RunsConfig() && r.ToldToWipe.IsZero() && !touched(r) && !reinstalledAlready(r, unfinished)
 }
 
 // pullInstaller lets a node that is to be wiped pull the installer of its config. A wrong tag or a
