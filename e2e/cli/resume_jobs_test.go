@@ -64,7 +64,11 @@ func TestI18ResumeContinuesAJobWithTheFlagsThatBeganIt(t *testing.T) {
 				t.Errorf("after a swap of two files, resume lacks %q:\n%s%s", afterSwap, r.out, r.err)
 			}
 			swap()
-			s.provision("resume", "--exclude", "node-03", "--yes").says(t, exitUsage, "as a whole")
+			partly := s.provision("resume", "--exclude", "node-03", "--yes")
+			partly.says(t, exitUsage)
+			_, giveUp, _ := strings.Cut(strings.ReplaceAll(partly.err, "'", ""), "`provision ")
+			giveUp, _, _ = strings.Cut(giveUp, "`")
+			provision(t, strings.Fields(giveUp+" --dry-run")...).says(t, exitDone, "would be given up")
 			s.provision("resume", "--yes").says(t, exitDone)
 			if want := strings.Count(line, "node-0"); int(zeroed.Load()) < want || s.machine("node-02").LeftOn("/dev/vdb") != nil {
 				t.Errorf("%d disks were zeroed, want %d", zeroed.Load(), want)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -21,8 +22,8 @@ func rolloutHeading(p wholePlan, r web.Rollout) string {
 		heading = kind.Heading
 	}
 	switch {
-	case r.Automatic && p.Inventory.Daemon && len(r.Findings) > 0:
-		return heading // an obstacle may keep the daemon from it
+	case r.Automatic && p.Inventory.Daemon && slices.ContainsFunc(r.Findings, isBreaking): // the daemon never applies that
+		return heading
 	case r.Automatic && p.Inventory.Daemon:
 		return heading + " (the daemon rolls this out)"
 	case p.inComment && !p.Inventory.Daemon, p.Condition != nil && p.Condition.Has(web.BlockerRolloutFailed, web.BlockerRolloutStopped, web.BlockerRolloutBlocked): // that has the command
@@ -30,6 +31,8 @@ func rolloutHeading(p wholePlan, r web.Rollout) string {
 	}
 	return fmt.Sprintf("%s (provision %s --cluster %s)", heading, strings.TrimSpace(kind.Command+" "+kind.FromInventory), p.Cluster)
 }
+
+func isBreaking(o web.Obstacle) bool { return o.Code == string(upgrade.CodeConfigBreaking) }
 
 // uncomparedNodes says which secrets the nodes of a plan lack.
 func uncomparedNodes(p install.Plan) []string {

@@ -72,3 +72,15 @@ func TestAPlanNamesAnObstacleOnce(t *testing.T) {
 		t.Errorf("the condition keeps %+v, want only the hold", left)
 	}
 }
+
+func TestAPlanDoesNotPromiseThatTheDaemonAppliesABreakingChange(t *testing.T) {
+	t.Parallel()
+	var p wholePlan
+	p.Inventory.Daemon = true
+	for code, want := range map[string]bool{"config-breaking": false, "held": true} {
+		heading := rolloutHeading(p, web.Rollout{Kind: "config", Automatic: true, Findings: []web.Obstacle{{Code: code}}})
+		if strings.Contains(heading, "daemon") != want {
+			t.Errorf("with the obstacle %s, the heading is %q", code, heading)
+		}
+	}
+}

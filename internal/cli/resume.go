@@ -193,6 +193,9 @@ func (r *resumption) liftAndCleanUp(ctx context.Context, d client) (err error) {
 	if err = cmp.Or(r.lift(ctx, d), err); err != nil {
 		return err
 	}
+	if r.plan.Continues {
+		say(s.errOut, "the daemon continues the rollout; follow it with `%s`\n", s.flags.propose("watch"))
+	}
 	if len(r.lifted) == 0 && !r.cleansUp() {
 		say(s.errOut, "%s is not suspended\n", s.flags.cluster)
 	}
@@ -233,6 +236,11 @@ func amendRequest(request, with web.UpgradeRequest) web.UpgradeRequest {
 }
 
 func (r *resumption) continueRollout(ctx context.Context, d client) error {
+	for _, b := range r.before.Blockers {
+		if b.Reason == string(upgrade.SoftwareWipe) {
+			say(r.s.errOut, "%s\n  -> %s\n", b.Message, b.Hint)
+		}
+	}
 	request := amendRequest(*r.plan.Rollout, r.changes)
 	job := &resumeJob{rolloutJob: &rolloutJob{s: r.s, d: d, request: request, flags: r.flags, awaitsWindow: !d.own()}, r: r}
 	return r.s.runJob(ctx, d, job)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -34,7 +35,37 @@ func (d *Daemon) commitInUse(cluster string) store.PastCommit {
 // History returns the runs and upgrades of a cluster, with the newest first. An empty cluster means all
 // clusters.
 func (d *Daemon) History(_ context.Context, cluster string) ([]store.Past, error) {
-	return d.opts.Store.History(cluster)
+	history, err := d.opts.Store.History(cluster)
+	if err != nil || !d.own {
+		return history, err
+	}
+	return history, d.markKilledNodeJobs(history)
+}
+
+const processExited = "the process that ran it has exited"
+
+// markKilledNodeJobs shows a removal or a wipe as stopped if nobody works on its cluster. A command that only reads
+// cannot settle the history, and nothing else records that such a job is unfinished.
+func (d *Daemon) markKilledNodeJobs(history []store.Past) error {
+	for i, p := range history {
+		if p.Outcome != store.PastRunning || !rollout.Of(p.Kind).OneNode || d.hasRunJob(p.ID) {
+			continue
+		}
+		holders, err := d.opts.Store.Holders()
+		if err != nil {
+			return err
+		}
+		if !isHeld(holders, p.Cluster) {
+			history[i].Outcome, history[i].Error = store.PastStopped, processExited
+		}
+	}
+	return nil
+}
+
+func (d *Daemon) hasRunJob(id string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.jobs[id] != nil
 }
 
 // settleHistory corrects the history when the daemon begins to lead and has continued the interrupted
@@ -58,7 +89,7 @@ func (d *Daemon) settleHistory(ctx context.Context) {
 		}
 		if !known {
 			now = p
-			now.Outcome, now.Error = store.PastStopped, "the process that ran it has exited"
+			now.Outcome, now.Error = store.PastStopped, processExited
 		}
 		now.Target = p.Target
 		d.keepPast(now)

@@ -11,7 +11,7 @@ import (
 )
 
 // Jobs implements web.JobManager.
-func (d *Daemon) Jobs(_ context.Context, cluster string) ([]web.Job, error) {
+func (d *Daemon) Jobs(ctx context.Context, cluster string) ([]web.Job, error) {
 	d.mu.Lock()
 	active := map[string]store.Past{}
 	for _, j := range activeJobsOf[operation](d) {
@@ -20,7 +20,7 @@ func (d *Daemon) Jobs(_ context.Context, cluster string) ([]web.Job, error) {
 		}
 	}
 	d.mu.Unlock()
-	history, err := d.opts.Store.History(cluster)
+	history, err := d.History(ctx, cluster)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -41,8 +42,14 @@ func (o *rolloutOp) noteStart() error {
 func (d *Daemon) PlanResume(ctx context.Context, cluster string) (plan web.Resumption, err error) {
 	g := d.newestGeneration()
 	defer g.Pin()()
-	if plan, err = d.findNodeJob(ctx, cluster); err != nil || plan != (web.Resumption{}) {
+	plan, errJob := d.findNodeJob(ctx, cluster)
+	run, errRun := d.lastRun(cluster)
+	if err := errors.Join(errJob, errRun); err != nil {
 		return plan, err
+	}
+	awaitsReboot := run.unfinished() && run.Software == upgrade.SoftwareReboot // a wipe is refused until its reboot has ended
+	if plan.Removal != nil || plan.Wipe != nil && !awaitsReboot {
+		return plan, nil
 	}
 	return d.planContinuation(ctx, g, cluster)
 }

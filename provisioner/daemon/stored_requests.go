@@ -138,7 +138,7 @@ func refuseOtherMachine(job web.Job, machine json.RawMessage, nodes []inventory.
 	return &web.Error{
 		Code:    web.CodePlanChanged,
 		Message: fmt.Sprintf("refused, and nothing was touched: since the %s of %s began, its file %s", job.What(), job.Target, change),
-		Hint:    fmt.Sprintf("revert that change, or give up the %s with `%s`", job.What(), condition.GiveUpCommand(job.Cluster, job.Target)),
+		Hint:    fmt.Sprintf("revert that change, or give up the %s with `%s`", job.What(), rollout.GiveUpCommand(job.Cluster, job.Target)),
 	}
 }
 
@@ -178,6 +178,6 @@ func (d *Daemon) refuseOtherRemoval(ctx context.Context, r web.RemovalRequest) e
 		Code:    web.CodePlanChanged,
 		Message: "refused, and nothing was touched: the unfinished removal of " + r.Node + " has flags that this command lacks",
 		Hint: fmt.Sprintf("add %s, or continue it with `%s`, or first give it up with `%s`",
-			strings.Join(missing, " "), rollout.ResumeCommand(r.Cluster), condition.GiveUpCommand(r.Cluster, r.Node)),
+			strings.Join(missing, " "), rollout.ResumeCommand(r.Cluster), rollout.GiveUpCommand(r.Cluster, r.Node)),
 	}
 }

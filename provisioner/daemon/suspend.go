@@ -143,6 +143,8 @@ func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, 
 		d.lookAgain()
 	case len(nodesIn(g, cluster)) == 0:
 		return nil, refuseCluster(cluster)
+	default:
+		d.retryUpgrades() // the operator may have removed an obstacle
 	}
 	return ended, nil
 }

@@ -213,6 +213,9 @@ func textOf(found []Finding) string { return strings.Join(textsOf(found), "; ") 
 func textsOf(found []Finding) []string {
 	texts := make([]string, 0, len(found))
 	for _, f := range found {
+		if f.Code == CodeHookFailed { // its text names the node
+			f.Node = ""
+		}
 		texts = append(texts, strings.TrimSpace(f.Node+" "+f.Text))
 	}
 	return texts

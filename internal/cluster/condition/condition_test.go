@@ -128,6 +128,12 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 			needs(web.Rollout{Kind: "config", Findings: []web.Obstacle{{Code: "config-breaking"}}}),
 			summary{web.ConditionBlocked, []string{web.BlockerRolloutBlocked}, "provision config diff --cluster prod"},
 		},
+		"a hook blocks the daemon's unfinished rollout": {
+			func(f *condition.Facts) {
+				f.Rollout = web.UpgradeInfo{ID: "u1", Nodes: []web.UpgradeNode{{Node: "n1"}}, Waits: "a retry", Blocked: "a hook failed"}
+			},
+			summary{web.ConditionBlocked, []string{web.BlockerRolloutBlocked}, "provision resume --cluster prod"},
+		},
 		"a downgrade": {
 			needs(web.Rollout{Automatic: true, Findings: []web.Obstacle{{Code: "downgrade"}}}),
 			summary{web.ConditionBlocked, []string{web.BlockerRolloutBlocked}, "provision upgrade --cluster prod --stops --downgrade"},

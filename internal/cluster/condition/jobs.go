@@ -176,6 +176,10 @@ var acceptingFlags = map[upgrade.Code]string{upgrade.CodeDowngrade: "--downgrade
 
 // rolloutCommand returns the command that carries out a rollout, with the flags that its findings ask for.
 func (f Facts) rolloutCommand(r web.Rollout) string {
+	hasBegun := len(f.Rollout.Nodes) > 0 && f.Rollout.Finished.IsZero()
+	if hasBegun && f.Rollout.Blocked != "" && len(f.Rollout.Obstacles) == 0 { // no second one may start beside it
+		return f.continueCommand()
+	}
 	kind := rollout.Of(r.Kind)
 	words := make([]string, 0, 2+len(r.Findings))
 	words = append(words, f.command(kind.Command, "--node", r.Selection), kind.FromInventory)

@@ -2,7 +2,6 @@ package condition
 
 import (
 	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -18,11 +17,6 @@ func (f Facts) FindUnfinishedNodeJob() (job web.Job, found bool) {
 	return job, job.ID == stored.Run && (job.Outcome == store.PastStopped || job.Outcome == store.PastFailed)
 }
 
-// GiveUpCommand returns the command that ends the unfinished removal or wipe of a node without continuing it.
-func GiveUpCommand(cluster, node string) string {
-	return rollout.ResumeCommand(cluster) + " " + wording.Command("--exclude", node)
-}
-
 // describeNodeJob has the kind of the job as its reason.
 func (f Facts) describeNodeJob(job web.Job) web.Blocker {
 	b := web.Blocker{
@@ -30,7 +24,7 @@ func (f Facts) describeNodeJob(job web.Job) web.Blocker {
 		Message: prefixed("the "+job.What()+" of "+job.Target+" is unfinished", job.Error),
 	}
 	if stored := f.Record.Job; stored != nil {
-		b.Hint = "resume continues `" + stored.Command + "`; to give it up instead, run `" + GiveUpCommand(f.Cluster, job.Target) + "`"
+		b.Hint = "resume continues `" + stored.Command + "`; to give it up instead, run `" + rollout.GiveUpCommand(f.Cluster, job.Target) + "`"
 	}
 	return b
 }
@@ -53,5 +47,9 @@ func unfinishedWipe(f Facts) []web.Blocker {
 	if !found || rollout.Of(job.Kind).Removes {
 		return nil
 	}
-	return []web.Blocker{f.describeNodeJob(job)}
+	b := f.describeNodeJob(job)
+	if f.Rollout.ID == job.ID && f.Rollout.Finished.IsZero() {
+		b.Hint = "resume only finishes its reboot; after that, run `" + f.Record.Job.Command + "`"
+	}
+	return []web.Blocker{b}
 }

@@ -4,6 +4,8 @@ package rollout
 import (
 	"slices"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // Kind describes a kind of rollout. Its texts may contain {cluster}, {from}, {to} and {reboots}.
@@ -130,4 +132,9 @@ func ResumeCommand(cluster string) string { return "provision resume --cluster "
 // RestoreNamesHint is the remedy for an unfinished rollout whose nodes were renamed. `upgrade --abandon` ends every kind.
 func RestoreNamesHint(cluster string) string {
 	return "restore the node files under their former names until the rollout has ended, or end it with `provision upgrade --cluster " + cluster + " --abandon`"
+}
+
+// GiveUpCommand returns the command that ends the unfinished removal or wipe of a node without continuing it.
+func GiveUpCommand(cluster, node string) string {
+	return ResumeCommand(cluster) + " " + wording.Command("--exclude", node)
 }

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/unmanaged"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -88,6 +90,14 @@ func (u *Upgrade) interruptedStandIn(r web.RemovalRequest, unknown error) (unlis
 	}
 	if m, found := known.BeingRemoved(u.Tree.Nodes, r.Cluster, r.Node); found {
 		return unlistedNode{nodeWith(r, cmp.Or(m.Address, m.IP), m.Facts), m.ID}, nil
+	}
+	stored, err := u.live.Registry().Find(r.Cluster)
+	if err != nil {
+		return unlistedNode{}, err
+	}
+	if stored.Job != nil && strings.HasPrefix(stored.Job.Command, "provision remove "+r.Node+" ") { // so it is no typo
+		gone := fmt.Errorf("%s has no file, and is no longer a member of %s", r.Node, r.Cluster)
+		return unlistedNode{}, web.Invalid(gone, "if its removal is still shown as unfinished, end that with `"+rollout.GiveUpCommand(r.Cluster, r.Node)+"`")
 	}
 	return unlistedNode{}, unknown
 }

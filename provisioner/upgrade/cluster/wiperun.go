@@ -73,10 +73,24 @@ func (w *Wipe) runReboot(ctx context.Context) error {
 	}
 	w.state = upgrade.Rebooting
 	defer func() { w.state = upgrade.Upgrading }()
-	if _, err := w.reboot.Run(ctx, w.rebootPlan); err != nil {
+	if result, err := w.reboot.Run(ctx, w.rebootPlan); err != nil {
+		w.abandonUnbegunReboot(context.WithoutCancel(ctx), result)
 		return fmt.Errorf("reboot %s for its wipe: %w", w.node.Name, err)
 	}
 	return nil
+}
+
+// abandonUnbegunReboot ends a reboot that has not touched the node. It would block the next attempt, and reboot for nothing.
+func (w *Wipe) abandonUnbegunReboot(ctx context.Context, result upgrade.Result) {
+	begun := slices.ContainsFunc(result.Nodes, func(n upgrade.Record) bool {
+		return n.Cordoned || !slices.Contains([]upgrade.State{upgrade.Pending, upgrade.Held, upgrade.Gated}, n.State)
+	})
+	if begun || len(result.Nodes) == 0 {
+		return
+	}
+	if _, err := w.reboot.Abandon(ctx); err != nil && !errors.Is(err, upgrade.ErrNothingToContinue) {
+		w.u.Log.Warn("the reboot of the wipe stays unfinished", "node", w.node.Name, "error", err)
+	}
 }
 
 // wipeChange is the wipe of a running node as a kind of rollout. It has one task, and the node keeps its pods.
