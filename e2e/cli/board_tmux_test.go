@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -94,29 +95,29 @@ func (w *window) press(keys ...string) {
 
 func (w *window) screen() string { w.t.Helper(); return w.must("capture-pane", "-p") }
 
-// await waits until the screen shows all the texts, and returns the screen.
-func (w *window) await(texts ...string) string {
+// await waits until the screen shows all the texts, and returns the capture that has them.
+func (w *window) await(texts ...string) (shown string) {
 	w.t.Helper()
-	return w.awaitThat("the screen shows "+strings.Join(texts, " and "), func(screen string) bool {
-		screen += w.must("capture-pane", "-p", "-J") // the same text again, with wrapped lines joined
-		for _, text := range texts {
-			if !strings.Contains(screen, text) {
-				return false
+	w.awaitThat("the screen shows "+strings.Join(texts, " and "), func(screen string) bool {
+		joined := w.must("capture-pane", "-p", "-J") // it has wrapped lines joined, and may be newer
+		for _, shown = range []string{screen, joined} {
+			if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(shown, text) }) {
+				return true
 			}
 		}
-		return true
+		return false
 	})
+	return shown
 }
 
-func (w *window) awaitThat(what string, is func(screen string) bool) string {
+func (w *window) awaitThat(what string, is func(screen string) bool) {
 	w.t.Helper()
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if screen := w.screen(); is(screen) {
-			return screen
+		if is(w.screen()) {
+			return
 		}
 	}
 	w.t.Fatalf("this did not happen in time: %s; the screen:\n%s", what, w.screen())
-	return ""
 }
 
 // settings returns the settings of the terminal, as `stty` prints them, and its modes.
@@ -229,9 +230,7 @@ func TestCtrlCOnTheBoardEndsTheRunAndLeavesASaneTerminal(t *testing.T) {
 	w.await("node-02", "? help", "PowerCycled")
 	w.press("C-c")
 	w.await("status=130", "interrupted: run the same command again", "2 not finished")
-	if !strings.Contains(w.written(), "finishing") {
-		t.Error("the board did not say that the run is finishing")
-	}
+	w.awaitThat("the board has said that the run is finishing", func(string) bool { return strings.Contains(w.written(), "finishing") })
 	w.isSane()
 	noSessions(t, f)
 	// The key q closes the board, and the run continues with plain lines. Ctrl-C then works as it
