@@ -21,7 +21,7 @@ import (
 )
 
 // These tests check that released features keep working. testdata/released has the commands with
-// their flags, the keys of provision.yaml, the routes of the API, and a state of schema 3 with its
+// their flags, the keys of provision.yaml, the routes of the API, and a state of each schema with its
 // inventory and a backup.
 
 func releasedLines(t *testing.T, name string) []string {

@@ -30,3 +30,17 @@ func TestI20ADamagedListOfDaemonsIsAnErrorAndAMissingOneIsEmpty(t *testing.T) {
 		}
 	}
 }
+
+// Release 2df39ccf writes the file in this form.
+func TestAReleasedListOfDaemonsIsReadWhole(t *testing.T) {
+	t.Parallel()
+	const released = "- {site: paris, host: boot-1, server: 'https://boot-1:9090', config: /etc/provision/provision.yaml, state: /var/lib/provision}\n"
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, ".daemons.yaml"), []byte(released), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	want := []Daemon{{Site: "paris", Host: "boot-1", Server: "https://boot-1:9090", Config: "/etc/provision/provision.yaml", State: "/var/lib/provision"}}
+	if got, err := ReadDaemons(dir); err != nil || !slices.Equal(got, want) {
+		t.Errorf("the file is read as %v, %v", got, err)
+	}
+}
