@@ -57,13 +57,10 @@ func newSiteOfOthers(t *testing.T, equip func(*fleet.Machine), node func(f *flee
 	s := adoptSite{upgradeSite: upgradeSite{t: t}, old: t.TempDir()}
 	supply := func(f *fleet.Fleet) (map[string][]byte, error) {
 		first, _ := node(f, 0)
-		files, err := machineconfig.Cluster{
+		cluster := machineconfig.Cluster{
 			Name: "prod", Endpoint: "https://" + f.Endpoint("prod").String(), TalosVersion: before, InstallDisk: "/dev/vda", Registry: "kiln.invalid", Endpoints: []string{first},
-		}.Generate()
-		if err != nil {
-			return nil, err
 		}
-		if err := files.Write(filepath.Join(s.old, "configs")); err != nil {
+		if err := writeClusterFiles(t, cluster, filepath.Join(s.old, "configs")); err != nil {
 			return nil, err
 		}
 		base, configs := textOf(t, filepath.Join(s.old, "configs", machineconfig.ControlPlaneFile)), map[string][]byte{}

@@ -39,10 +39,7 @@ func TestNodesBootAndInstallThroughCardsVLANsAndBonds(t *testing.T) {
 				Adjust: func(m *fleet.Machine) { m.SetCards(nodes[m.Name].cards...) },
 			})
 			dir := filepath.Dir(f.ConfigFile())
-			files, err := machineconfig.Cluster{Name: "prod", Endpoint: "https://k8s.example.com:6443", TalosVersion: version}.Generate()
-			if err == nil {
-				err = files.Write(filepath.Join(dir, "made"))
-			}
+			err := writeClusterFiles(t, machineconfig.Cluster{Name: "prod", Endpoint: "https://k8s.example.com:6443", TalosVersion: version}, filepath.Join(dir, "made"))
 			if err != nil {
 				t.Fatal(err)
 			}

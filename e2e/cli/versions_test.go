@@ -23,10 +23,7 @@ func newRenderedSite(t *testing.T, config fleet.Config, kubernetes, patch string
 		if config.Kubernetes {
 			endpoint = "https://" + f.Endpoint("prod").String()
 		}
-		files, err := machineconfig.Cluster{Name: "prod", Endpoint: endpoint, TalosVersion: version}.Generate()
-		if err == nil {
-			err = files.Write(filepath.Join(dir, "generated"))
-		}
+		err := writeClusterFiles(t, machineconfig.Cluster{Name: "prod", Endpoint: endpoint, TalosVersion: version}, filepath.Join(dir, "generated"))
 		if err != nil {
 			return nil, err
 		}

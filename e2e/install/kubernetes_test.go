@@ -2,6 +2,7 @@ package install_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,16 +14,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/yaml"
-	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/restmapper"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/talos-provision/provision/e2e/kubeapi"
@@ -81,7 +80,7 @@ func podOf(t testing.TB, objects []*unstructured.Unstructured) (pod corev1.PodSp
 type server struct {
 	t      *testing.T
 	client dynamic.Interface
-	mapper meta.RESTMapper
+	rest   *rest.RESTClient
 }
 
 // warnings of the API, for example about deprecated fields, are failures.
@@ -97,15 +96,37 @@ func newServer(t *testing.T) *server {
 	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	must(t, err)
 	config.WarningHandler = warnings{t}
-	client, err := dynamic.NewForConfig(config)
+	client, err := rest.UnversionedRESTClientFor(dynamic.ConfigFor(config))
 	must(t, err)
-	s := &server{t: t, client: client}
-	s.learn(discovery.NewDiscoveryClientForConfigOrDie(config))
+	s := &server{t: t, client: dynamic.New(client), rest: client}
+	s.learn()
 	return s
 }
 
+// findResource asks the API for the resource of a kind. client-go's discovery would do that too, but it
+// imports every type of Kubernetes, which takes over a minute to compile.
+func (s *server) findResource(kind schema.GroupVersionKind) (metav1.APIResource, error) {
+	prefix := "/apis"
+	if kind.Group == "" {
+		prefix = "/api"
+	}
+	raw, err := s.rest.Get().AbsPath(prefix, kind.Group, kind.Version).DoRaw(s.t.Context())
+	if err != nil {
+		return metav1.APIResource{}, fmt.Errorf("list the resources of %s: %w", kind.GroupVersion(), err)
+	}
+	var list metav1.APIResourceList
+	must(s.t, json.Unmarshal(raw, &list))
+	for _, resource := range list.APIResources {
+		isSubresource := strings.Contains(resource.Name, "/")
+		if resource.Kind == kind.Kind && !isSubresource {
+			return resource, nil
+		}
+	}
+	return metav1.APIResource{}, fmt.Errorf("the API knows no %s", kind)
+}
+
 // learn adds the ServiceMonitor type, without its schema, and waits for it.
-func (s *server) learn(d *discovery.DiscoveryClient) {
+func (s *server) learn() {
 	s.t.Helper()
 	definition := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
@@ -124,10 +145,7 @@ func (s *server) learn(d *discovery.DiscoveryClient) {
 	_, err := definitions.Create(ctx, definition, metav1.CreateOptions{})
 	must(s.t, err)
 	for {
-		groups, err := restmapper.GetAPIGroupResources(d)
-		must(s.t, err)
-		s.mapper = restmapper.NewDiscoveryRESTMapper(groups)
-		if _, err := s.mapper.RESTMapping(schema.GroupKind{Group: "monitoring.coreos.com", Kind: "ServiceMonitor"}, "v1"); err == nil {
+		if _, err := s.findResource(schema.GroupVersionKind{Group: "monitoring.coreos.com", Version: "v1", Kind: "ServiceMonitor"}); err == nil {
 			return
 		}
 		select {
@@ -142,21 +160,22 @@ func (s *server) learn(d *discovery.DiscoveryClient) {
 // namespaces, because the other objects are checked in them.
 func (s *server) apply(o *unstructured.Unstructured) error {
 	kind := o.GroupVersionKind()
-	mapping, err := s.mapper.RESTMapping(kind.GroupKind(), kind.Version)
+	found, err := s.findResource(kind)
 	if err != nil {
-		return fmt.Errorf("the API knows no %s: %w", kind, err)
+		return err
 	}
+	client := s.client.Resource(kind.GroupVersion().WithResource(found.Name))
 	raw, err := o.MarshalJSON()
 	if err != nil {
 		return err
 	}
 	options := metav1.PatchOptions{FieldManager: "test", FieldValidation: metav1.FieldValidationStrict, DryRun: []string{metav1.DryRunAll}}
-	var resource dynamic.ResourceInterface = s.client.Resource(mapping.Resource)
-	if mapping.Scope.Name() == meta.RESTScopeNameNamespace {
+	var resource dynamic.ResourceInterface = client
+	if found.Namespaced {
 		if o.GetNamespace() == "" {
 			return fmt.Errorf("%s %s has no namespace", kind.Kind, o.GetName())
 		}
-		resource = s.client.Resource(mapping.Resource).Namespace(o.GetNamespace())
+		resource = client.Namespace(o.GetNamespace())
 	}
 	if kind.Kind == "Namespace" {
 		options.DryRun = nil
