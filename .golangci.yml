@@ -2,7 +2,8 @@ version: "2"
 run:
   # Two checkouts of one host may be linted at the same time.
   allow-parallel-runners: true
-  timeout: 10m
+  # On a new machine, this includes compiling every package.
+  timeout: 30m
 linters:
   default: standard
   enable:

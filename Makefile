@@ -6,9 +6,12 @@ SHELL := /usr/bin/env bash
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS   := -s -w -X main.version=$(VERSION)
 GOTOOL    := go tool -modfile=tools/go.mod
+MODULE    := github.com/talos-provision/provision
+# These spare the compiler work: the binaries are stripped anyway, and the emulators and tests in e2e need no inlining.
+GCFLAGS   := -gcflags=$(MODULE)/...=-dwarf=false "-gcflags=$(MODULE)/e2e/...=-dwarf=false -l"
 # Targets without the race detector use the same flags, so that each package is compiled once.
 # With the tag, the emulators and tests do without client-go's clientset: see e2e/kubeapi/client_slim.go.
-BUILD     := GOFLAGS='-trimpath -tags=slimclient'
+BUILD     := GOFLAGS='-trimpath -tags=slimclient $(GCFLAGS)'
 STATIC    := CGO_ENABLED=0 $(BUILD)
 # A release has no tag, like the Dockerfile and `go install`. So its check also tests that variant.
 RELEASE   := CGO_ENABLED=0 GOFLAGS=-trimpath
@@ -18,14 +21,8 @@ LYCHEE    := PATH="$$PATH:$(CACHE)/lychee/bin" lychee --offline --include-fragme
 # `make lint` runs vet.
 CACHED    := -vet=off -timeout 60m
 GOTEST    := -count=1 $(CACHED)
-# With the test cache. TEST_RUN turns it off where a test builds a program: see needs.NoCache.
-# So does TEST_INPUTS where a test starts a fleet or another program, unless .ci/run has set it.
-RUNID     := $$$$-$$(date +%s)
-NEWRUN    := TEST_RUN=$(RUNID) TEST_INPUTS=$(or $(TEST_INPUTS),$(RUNID))
-# The compiler needs a fifth less time with this GOGC.
-SHORTTEST  = $(STATIC) GOGC=400 $(NEWRUN) go test -short $(CACHED) $(SHARED) $(TESTFLAGS)
-# With the race detector, all of e2e/cli takes more than an hour on two cores.
-E2ETEST   := $(if $(filter 1,$(FULL)),$(GOTEST) -timeout 180m,$(CACHED))
+# The compiler needs a fifth less time with this GOGC. TEST_RUN turns the test cache off where it is blind: see needs.NoCache.
+TESTRUN   := GOGC=400 TEST_RUN=$$$$-$$(date +%s) bash tools/progress.sh 30
 # Most tests wait for timers rather than for a processor, so several of them share one.
 SHARED    := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 2 -parallel 3,-p 3 -parallel 6)
 # With the race detector they compute much more, and too many at once would starve each other.
@@ -33,23 +30,26 @@ RACESHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1 -parallel 3,-p 3 
 # The packages that boot machines in QEMU run when all others have ended. Firmware waits a third of its time.
 QEMU      := ./e2e ./e2e/qemu
 QEMUSHARED := $(if $(filter 1,$(shell nproc 2>/dev/null)),-p 1,-p 2 -parallel 3)
-# These labs run beside other tests, because they are idle most of their time.
-LABS      := ./e2e/cluster ./e2e/managed
 # A lab with three control planes needs most of a core and 4 GB. More labs than cores only starve each other.
 LABSHARED := $(or $(filter 1 2 3,$(shell nproc 2>/dev/null)),4)
-# The release check runs all tests of e2e/install.
-APART     := $(QEMU) $(LABS) ./e2e/install
 # These libraries only compute: keys, signatures, YAML and regular expressions. The race detector would
 # spend much of its time in them, so they are compiled without it.
 UNWATCHED := $(addprefix crypto/internal/fips140/,bigmod edwards25519/... mlkem nistec/fiat sha3) regexp gopkg.in/yaml.v3 go.yaml.in/yaml/...
 export RACEFLAGS := $(foreach library,$(UNWATCHED),-gcflags=$(library)=-race=false)
 # By default, each process with the race detector sleeps for a second before it exits.
-RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0 E2E=required $(NEWRUN)
+RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0
 # Do not add -exec, which turns the test cache off.
 RACETEST  := -race $(RACEFLAGS)
-GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg
+GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg --hide-summary skipped
 
-.PHONY: help build cross check test stress unit e2e e2e-race race-build e2e-plain e2e-qemu e2e-lab e2e-cluster e2e-vm e2e-talos unraced chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-deps release-build release-test release-check deps deps-cluster deps-vm clean
+SHORTTEST := $(STATIC) $(TESTRUN) go test -short $(CACHED) $(SHARED) $(TESTFLAGS)
+SHORTRACE := $(RACE) $(TESTRUN) go test -short $(RACETEST) $(CACHED) $(RACESHARED) $(TESTFLAGS)
+E2ETEST    = $(STATIC) E2E=required $(TESTRUN) $(GOTESTSUM) --jsonfile bin/tests/$@.json -- $(CACHED)
+FULLRACE  := $(RACE) E2E=required $(TESTRUN) $(GOTESTSUM) -- $(RACETEST) $(GOTEST) -timeout 180m
+# $(call ALLBUT,FOLDER...) lists all other packages. With -e, a broken package stays in the list, and fails.
+ALLBUT     = $$(go list -e -find ./... | grep -vxF $(patsubst ./%,-e $(MODULE)/%,$(1)))
+
+.PHONY: help build cross check test stress race race-core race-full e2e e2e-fleets e2e-lab e2e-qemu e2e-readme e2e-cluster e2e-vm e2e-talos chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-check deps deps-cluster deps-vm clean
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -64,44 +64,38 @@ check: ## Run the tests that need only Go and start no fleet, those of the manua
 	FLEETS=skip $(SHORTTEST) ./...
 	@echo 'Passed. Left to `make test`: the tests that start an emulated fleet.'
 
-test: ## Run the tests that need only Go, whole installations of emulated fleets among them; ONCE=1 leaves out the packages that `make e2e` runs
-	packages=$(if $(filter 1,$(ONCE)),$$(bash e2e/packages.sh short $(APART)),./...); $(SHORTTEST) $$packages
-	@echo 'Passed. Left to `make e2e`: the race detector, the slow tests, and those that need root or'
-	@echo 'other programs (QEMU, a browser, etcd, kube-apiserver, talosctl, DHCP and TFTP clients).'
+test: ## Run the tests that need only Go, whole installations of emulated fleets among them
+	$(SHORTTEST) ./...
+	@echo 'Passed. Left to `make e2e`: the slow tests, and those that need root or other programs'
+	@echo '(QEMU, a browser, etcd, kube-apiserver, talosctl, DHCP and TFTP clients).'
 
-unit: ## Run the tests of `make test` with the race detector, which needs a C compiler
-	$(RACE) go test -short $(RACETEST) $(GOTEST) $(RACESHARED) $(TESTFLAGS) ./...
+race: ## Run the tests of `make test`, except for e2e/cli, with the race detector (a C compiler)
+	$(SHORTRACE) $(call ALLBUT,./e2e/cli)
+
+race-core: ## The same for bmc, pxe, the store and the daemon
+	$(SHORTRACE) ./bmc/... ./pxe/... ./provisioner/store/... ./provisioner/daemon/...
+
+race-full: deps ## Run the tests of e2e-fleets and e2e-qemu with the race detector (root; over an hour)
+	$(FULLRACE) $(RACESHARED) $(TESTFLAGS) $(call ALLBUT,$(QEMU) ./e2e/cluster)
+	$(FULLRACE) $(QEMUSHARED) $(TESTFLAGS) $(QEMU)
 
 stress: ## Repeat the fleet tests of the files that differ from BASE (main) COUNT (20) times, under CPU load
 	@$(STATIC) bash e2e/stress.sh '$(or $(BASE),main)' '$(or $(COUNT),20)' $(SHARED) $(TESTFLAGS)
 
-e2e: deps ## Run the tests that `make test` skips, and what can race with the race detector (root); FULL=1 gives it all tests, and adds rare boots
-	status=0; \
-	  $(MAKE) --no-print-directory -j 2 -k e2e-plain e2e-lab || status=1; \
-	  $(MAKE) --no-print-directory -j 1 -k e2e-race e2e-qemu || status=1; \
-	  exit $$status
+e2e: ## Run e2e-fleets, e2e-lab and e2e-qemu in turn, even if one fails (root); FULL=1 adds the rare boots
+	$(MAKE) --no-print-directory -j 1 -k e2e-fleets e2e-lab e2e-qemu
 
-# These are the steps of e2e. Each runs even if another has failed.
-e2e-race:
-	packages=$$(bash e2e/packages.sh race $(APART)); \
-	  $(RACE) UNRACED=$(if $(filter 1,$(FULL)),,skip) $(GOTESTSUM) --jsonfile bin/tests/race.json -- $(RACETEST) $(E2ETEST) $(RACESHARED) $(TESTFLAGS) $$packages
+e2e-fleets: deps ## Run all tests that need neither QEMU nor real Talos, the slow ones too (root)
+	$(E2ETEST) $(SHARED) $(TESTFLAGS) $(call ALLBUT,$(QEMU) ./e2e/cluster)
 
-# .ci/run compiles for e2e-race while e2e-plain runs.
-race-build:
-	packages=$$(bash e2e/packages.sh race $(APART)); $(RACE) go list -export -test $(RACETEST) $$packages >/dev/null
+e2e-lab: deps ## Adopt and change one cluster of real Talos in containers (root)
+	$(E2ETEST) -count=1 $(TESTFLAGS) ./e2e/cluster
 
-e2e-plain:
-ifneq ($(FULL),1)
-	packages=$$(bash e2e/packages.sh plain $(APART)); \
-	  $(STATIC) E2E=required $(NEWRUN) UNRACED=only $(GOTESTSUM) --jsonfile bin/tests/plain.json -- $(CACHED) $(SHARED) $(TESTFLAGS) $$packages
-endif
+e2e-qemu: deps ## Boot machines with real firmware and iPXE in QEMU (root)
+	$(E2ETEST) -count=1 $(QEMUSHARED) $(TESTFLAGS) $(QEMU)
 
-# VARIANTS=skip runs only the tests of the README's commands, of which one boots a machine.
-e2e-qemu:
-	$(RACE) $(GOTESTSUM) --jsonfile bin/tests/qemu.json -- $(RACETEST) $(GOTEST) $(QEMUSHARED) $(TESTFLAGS) $(if $(filter skip,$(VARIANTS)),-run TestTheReadme ./e2e,$(QEMU))
-
-e2e-lab:
-	$(STATIC) E2E=required $(GOTESTSUM) --jsonfile bin/tests/cluster.json -- $(GOTEST) -p 2 $(TESTFLAGS) $(LABS)
+e2e-readme: deps ## Run only the README's commands, on emulated racks and on a machine in QEMU (root)
+	$(E2ETEST) -count=1 $(QEMUSHARED) -run TestTheReadme $(TESTFLAGS) ./e2e
 
 e2e-cluster: deps-cluster ## Install, change and upgrade clusters of real Talos in containers (root)
 	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -timeout 240m -parallel $(LABSHARED) -v $(TESTFLAGS) ./e2e/cluster
@@ -109,11 +103,7 @@ e2e-cluster: deps-cluster ## Install, change and upgrade clusters of real Talos 
 e2e-vm: deps-vm ## Install, upgrade, roll back and wipe real Talos on a machine in QEMU (root; two idle cores)
 	$(STATIC) E2E=required CLUSTER=vm go test $(GOTEST) -timeout 180m -v -run TestAVirtualMachine $(TESTFLAGS) ./e2e/cluster
 
-unraced: deps ## Choose again, by coverage, the tests of e2e/cli that `make e2e` runs without the race detector
-	$(STATIC) go test -c -vet=off -coverpkg=./... -o bin/tests/coverage.test ./e2e/cli
-	$(STATIC) E2E=required go run -C e2e/cli ../../e2e/internal/unraced '$(CURDIR)/bin/tests/coverage.test'
-
-chaos: ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make, and as many stops of a daemon
+chaos: deps ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make, and as many stops of a daemon
 	$(STATIC) CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos
 	$(STATIC) CHAOS_SEEDS=all MODEL_SEEDS=2000 go test -count=1 -timeout 180m -run 'TestNeverLosesQuorum|TestI17' ./provisioner/upgrade
 	$(STATIC) PREFLIGHT=all go test -count=1 -timeout 60m ./internal/safety/preflight
@@ -127,7 +117,7 @@ e2e-talos: ## Boot QEMU machines with real Talos files: TALOS_KERNEL=... TALOS_I
 	    "of the Image Factory's schematic without any customization, and TALOS_VERSION to their version (v1.13.9 when it is not set)" >&2; exit 2; }; \
 	done
 	$(MAKE) deps
-	$(RACE) TALOS_KERNEL='$(abspath $(TALOS_KERNEL))' TALOS_INITRAMFS='$(abspath $(TALOS_INITRAMFS))' go test $(RACETEST) $(GOTEST) -timeout 120m $(TESTFLAGS) -v ./e2e
+	$(RACE) E2E=required TALOS_KERNEL='$(abspath $(TALOS_KERNEL))' TALOS_INITRAMFS='$(abspath $(TALOS_INITRAMFS))' go test $(RACETEST) $(GOTEST) -timeout 120m $(TESTFLAGS) -v ./e2e
 
 lint: ## Compare the Go API with the last release, run golangci-lint, and look for vulnerabilities and licences of what is linked, as pinned in tools/
 	$(STATIC) go test -C tools/api ./... && $(STATIC) go run -C tools/api . -dir '$(CURDIR)'
@@ -191,18 +181,10 @@ image: ## Build the container image with buildah, podman or docker; without a re
 deb: ## Build the Debian package into dist/
 	$(RELEASE) VERSION='$(VERSION)' bash deploy/deb/build.sh dist
 
-release-check: release-build ## Build all of a release, install it, boot it under systemd and as a container, and check it (root; 5 minutes)
-	$(MAKE) release-test
-
-# These are the steps of release-check. .ci/run builds the release while other tests run.
-release-deps:
+release-check: deps ## Build all of a release, install it, boot it under systemd and as a container, and check it (root; 5 minutes)
 	sh deploy/image/deps.sh
-
-release-build: release-deps
 	$(RELEASE) VERSION='$(VERSION)' bash deploy/release/dist.sh dist
 	$(MAKE) image
-
-release-test:
 	$(RELEASE) INSTALL=required E2E=required VERSION='$(VERSION)' $(GOTESTSUM) --jsonfile bin/tests/release.json -- $(GOTEST) ./e2e/install
 
 deps: ## Install what the end-to-end tests need (QEMU, OVMF, iPXE, a kernel, Talos); quick when it is all here

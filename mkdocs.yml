@@ -139,6 +139,8 @@ nav:
   - reference/comparison.md
 - Contributing:
   - contributing/architecture.md
+  - contributing/testing.md
+  - contributing/recipes.md
   - contributing/coverage.md
   - contributing/performance.md
 - Source code: https://github.com/talos-provision/provision

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/e2e/programs"
 	"github.com/talos-provision/provision/e2e/qemu"
 	"github.com/talos-provision/provision/e2e/qemu/image"
 	"github.com/talos-provision/provision/internal/testutil/stopwatch"
@@ -43,7 +43,7 @@ func newWire(t *testing.T, subnet string) *wire {
 	if _, err := os.Stat(filepath.Join(ipxe, "snponly.efi")); err != nil {
 		needs.Lacking(t, "%v: run e2e/deps.sh", err)
 	}
-	program, err := programs.Race("bootserver")
+	program, err := undertest.BuildProgram("bootserver")
 	if err != nil {
 		t.Fatal(err)
 	}

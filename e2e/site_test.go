@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/e2e/programs"
 	"github.com/talos-provision/provision/e2e/qemu"
 	"github.com/talos-provision/provision/e2e/qemu/image"
 )
@@ -51,7 +51,7 @@ var build = sync.OnceValues(func() (built, error) {
 	if err != nil {
 		return built{}, err
 	}
-	binary, err := programs.Race("provision")
+	binary, err := undertest.BuildProgram("provision")
 	return built{image: guest, binary: binary, ipxeDir: options.IPXEDir()}, err
 })
 

@@ -15,7 +15,7 @@ jobs:
   check:
     name: Test, build, install and boot
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 360
     # The tests make network namespaces, boot machines, and boot the package under systemd.
     container:
       image: debian:12
@@ -42,11 +42,9 @@ jobs:
           init-shell: none
       - name: Check that the version has release notes
         run: sh deploy/release/notes.sh "$VERSION"
-      - run: make lint
-      - run: make test
-      - run: make e2e FULL=1
       - run: make cross
-      - run: make release-check VERSION="$VERSION"
+      # Its last target builds dist/.
+      - run: FULL=1 .ci/run
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: dist

@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"log"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -24,7 +23,6 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/internal/cli"
 	"github.com/talos-provision/provision/internal/testutil/clitest"
-	"github.com/talos-provision/provision/internal/testutil/racesplit"
 	"github.com/talos-provision/provision/internal/util/sudo"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -38,9 +36,6 @@ const asProvision = "TEST_AS_PROVISION"
 func TestMain(m *testing.M) {
 	if os.Getenv(asProvision) != "" {
 		os.Exit(cli.Main("dev"))
-	}
-	if err := racesplit.Select(unracedTests()); err != nil {
-		log.Fatal(err)
 	}
 	os.Exit(clitest.RunWithOwnStateHome(m))
 }

@@ -1,5 +1,5 @@
 // Package cluster_test installs and manages clusters of real Talos, in the lab of e2e/internal/taloslab.
-// `make e2e` runs the one short test, and `make e2e-cluster` all of them.
+// `make e2e-lab` runs the one short test, and `make e2e-cluster` all of them.
 package cluster_test
 
 import (

@@ -14,9 +14,9 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/e2e/programs"
 	"github.com/talos-provision/provision/provisioner/store/storetest"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -77,7 +77,7 @@ func (l *lab) startFleet(config fleet.Config) {
 	t := l.t
 	t.Helper()
 	needs.Fleet(t)
-	if _, err := programs.Race("provision"); err != nil { // building takes time, and no machine should wait for it
+	if _, err := undertest.BuildProgram("provision"); err != nil { // building takes time, and no machine should wait for it
 		t.Fatal(err)
 	}
 	config.Dir = folder(t)

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/e2e/programs"
+	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -37,7 +37,7 @@ type controller struct {
 // start runs the process. After a kill it can be started again.
 func (c *controller) start() {
 	c.t.Helper()
-	binary, err := programs.Race("provision")
+	binary, err := undertest.BuildProgram("provision")
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/e2e/programs"
+	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -112,7 +112,7 @@ func (l *lab) label(nodes, site string) {
 // output.
 func (c *controller) command(args ...string) (status int, out, errOut string) {
 	c.t.Helper()
-	binary, err := programs.Race("provision")
+	binary, err := undertest.BuildProgram("provision")
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/e2e/programs"
 )
 
 // signIn signs in with a token and returns the status.
@@ -27,7 +27,7 @@ func (p *tab) signIn(url, token string) int {
 // use.
 func TestDashboardOfARealDaemon(t *testing.T) {
 	needs.Program(t, "chromium")
-	d := startDaemon(t, programs.Race, fleet.Config{
+	d := startDaemon(t, undertest.BuildProgram, fleet.Config{
 		Nodes: 6,
 		Adjust: func(m *fleet.Machine) {
 			if m.Name == "node-02" {

@@ -36,6 +36,9 @@ var rules = []rule{
 	{match: re(`go install \./cmd/\.\.\.`), way: elsewhere, by: "TestTheDemoProvisionsTwelveNodes"},
 	{match: re(`provision dashboard( --read-only)?`), way: elsewhere, by: "TestTheDashboardIsOpenedByALink"},
 	{match: re(`(?:E2E=required )?go test (?:-count=1 -v )?-run (Test\w+)(?:\[A-Z\])? .*`), way: elsewhere, by: "$1"},
+	{page: "docs/contributing/recipes.md", match: re(`\w+=\w+ go test .*-run (Test\w+) .*`), way: elsewhere, by: "$1"},
+	{page: "docs/contributing/recipes.md", match: re(`go test \./bmc/redfishtest \./bmc`), way: elsewhere, by: "TestSerialsOfOtherProfiles"},
+	{page: "docs/contributing/recipes.md", match: re(`go test \./e2e/internal/contract`), way: elsewhere, by: "TestTheEmulatorKeepsTheContractOfTalos"},
 	{match: re(`make (check|test)`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationWorks"},
 	{match: re(`(sudo )?make bench-(boot|fleet|cluster)`), way: excused, by: "`make bench-boot`, `make bench-fleet` and `make bench-cluster`"},
 

@@ -9,15 +9,17 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 )
 
-const (
-	workflow      = ".github/workflows/release.yml"
-	checkWorkflow = ".github/workflows/check.yml"
-)
+const workflow = ".github/workflows/release.yml"
 
 func TestTheReleaseRunsOnlyWhatIsPinnedAndThere(t *testing.T) {
 	t.Parallel()
-	text, makefile := read(t, repository(t), workflow)+read(t, repository(t), checkWorkflow), read(t, repository(t), "Makefile")
-	uses := regexp.MustCompile(`uses: (\S+)`).FindAllStringSubmatch(text, -1)
+	text := ""
+	for _, file := range listWorkflows(t) {
+		text += read(t, file)
+	}
+	makefile := read(t, repository(t), "Makefile")
+	// A workflow of this repository begins with a dot, and comes from the same commit.
+	uses := regexp.MustCompile(`uses: ([^.]\S+)`).FindAllStringSubmatch(text, -1)
 	if len(uses) == 0 {
 		t.Error("the workflow uses no action: is this test looking at it?")
 	}
@@ -47,7 +49,7 @@ func TestActionlintHasNothingToSayAgainstTheRelease(t *testing.T) {
 	lint := func(file string) ran {
 		return try(t, repository(t), "go", "tool", "-modfile=tools/actionlint/go.mod", "actionlint", "-no-color", file)
 	}
-	for _, file := range []string{workflow, checkWorkflow} {
+	for _, file := range listWorkflows(t) {
 		if r := lint(file); r.err != nil || r.out != "" {
 			t.Errorf("actionlint: %v\n%s%s", r.err, r.out, r.errOut)
 		}

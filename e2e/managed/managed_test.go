@@ -1,5 +1,5 @@
 // Package managed_test follows docs/managed-from-git.md with real git, sops, Helm and kube-apiserver. It waits
-// most of its time for the default trials and polls, so `make e2e` runs it beside the tests in QEMU.
+// most of its time for the default trials and polls.
 package managed_test
 
 import (

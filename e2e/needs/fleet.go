@@ -12,7 +12,7 @@ func Fleet(t testing.TB) {
 	if NoFleets() {
 		t.Skip("left to `make test`: the test starts a fleet")
 	}
-	cacheOnlyInCI() // a fleet runs in real time, so each run tries another order of events
+	NoCache() // a fleet runs in real time, so each run tries another order of events
 }
 
 // NoFleets tells whether this run leaves out the fleet tests, as `make check` does.
@@ -23,7 +23,3 @@ func NoFleets() bool { return os.Getenv("FLEETS") == "skip" }
 // cache does not see. The cache does see the variables that a test reads, and the Makefile gives
 // this one a new value for each run.
 func NoCache() { _ = os.Getenv("TEST_RUN") }
-
-// cacheOnlyInCI is NoCache, except in .ci/run. There the variable is a digest of the system and of the files
-// that other programs may read, so the package runs again only if one of those or its own code has changed.
-func cacheOnlyInCI() { _ = os.Getenv("TEST_INPUTS") }

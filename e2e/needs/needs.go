@@ -15,7 +15,7 @@ func E2E(t testing.TB, reason string) {
 	if testing.Short() {
 		t.Skipf("left to `make e2e`: the test %s", reason)
 	}
-	cacheOnlyInCI() // the cache does not see the programs and the kernel that such a test uses
+	NoCache() // the cache does not see the programs and the kernel that such a test uses
 }
 
 // Full leaves the test to `make e2e FULL=1`, which every release runs. It is for a rare variant of
@@ -28,11 +28,10 @@ func Full(t testing.TB, reason string) {
 }
 
 // NoRace leaves the test to `make test`. It is for a test that computes much and shares nothing between
-// goroutines: the race detector would slow it down and could find nothing. Without FULL=1, `make e2e`
-// (UNRACED=skip) is the only run of its tests, so none is skipped there.
+// goroutines: the race detector would slow it down and could find nothing.
 func NoRace(t testing.TB) {
 	t.Helper()
-	if Race && os.Getenv("UNRACED") != "skip" {
+	if Race {
 		t.Skip("left to `make test`: the test shares nothing between goroutines")
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 )
 
-// Plain returns the path of provision or fleetsim, built as users have them.
+// Plain returns the path of provision, fleetsim or bootserver, built as users have them.
 func Plain(name string) (path string, err error) {
 	folder, err := plain()
 	return filepath.Join(folder, name), err
@@ -30,7 +30,7 @@ func Race(name string) (path string, err error) {
 
 var (
 	plain = sync.OnceValues(func() (string, error) {
-		return build("plain", "CGO_ENABLED=0", "-trimpath", "./cmd/provision", "./cmd/fleetsim")
+		return build("plain", "CGO_ENABLED=0", "-trimpath", "./cmd/provision", "./cmd/fleetsim", "./e2e/bench/bootserver")
 	})
 	race = sync.OnceValues(func() (string, error) {
 		// With the flags that the Makefile gives the tests, the programs share their compiled packages.
