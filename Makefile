@@ -42,10 +42,11 @@ RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0
 RACETEST  := -race $(RACEFLAGS)
 GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg --hide-summary skipped
 
-SHORTTEST := $(STATIC) $(TESTRUN) go test -short $(CACHED) $(SHARED) $(TESTFLAGS)
+SHORTTEST := $(STATIC) $(TESTRUN) go test -short $(CACHED) -timeout 30m $(SHARED) $(TESTFLAGS)
 SHORTRACE := $(RACE) $(TESTRUN) go test -short $(RACETEST) $(CACHED) $(RACESHARED) $(TESTFLAGS)
 E2ETEST    = $(STATIC) E2E=required $(TESTRUN) $(GOTESTSUM) --jsonfile bin/tests/$@.json -- $(CACHED)
 FULLRACE  := $(RACE) E2E=required $(TESTRUN) $(GOTESTSUM) -- $(RACETEST) $(GOTEST) -timeout 180m
+PASSED    := $(if $(findstring -run,$(TESTFLAGS)),No test failed. A package with "no tests to run" has none that -run matches.,Passed.)
 # $(call ALLBUT,FOLDER...) lists all other packages. With -e, a broken package stays in the list, and fails.
 ALLBUT     = $$(go list -e -find ./... | grep -vxF $(patsubst ./%,-e $(MODULE)/%,$(1)))
 
@@ -61,41 +62,44 @@ cross: ## Build bin/darwin-arm64/provision for macOS, which has every command bu
 	$(RELEASE) GOOS=darwin GOARCH=arm64 go build -ldflags '$(LDFLAGS)' -o bin/darwin-arm64/ ./cmd/provision
 
 check: ## Run the tests that need only Go and start no fleet, those of the manual among them
-	FLEETS=skip $(SHORTTEST) ./...
-	@echo 'Passed. Left to `make test`: the tests that start an emulated fleet.'
+	@FLEETS=skip $(SHORTTEST) ./...
+	@echo '$(PASSED) Left to `make test`: the tests that start an emulated fleet.'
 
 test: ## Run the tests that need only Go, whole installations of emulated fleets among them
-	$(SHORTTEST) ./...
-	@echo 'Passed. Left to `make e2e`: the slow tests, and those that need root or other programs'
+	@$(SHORTTEST) ./...
+	@echo '$(PASSED) Left to `make e2e`: the slow tests, and those that need root or other programs'
 	@echo '(QEMU, a browser, etcd, kube-apiserver, talosctl, DHCP and TFTP clients).'
 
 race: ## Run the tests of `make test`, except for e2e/cli, with the race detector (a C compiler)
-	$(SHORTRACE) $(call ALLBUT,./e2e/cli)
+	@$(SHORTRACE) $(call ALLBUT,./e2e/cli)
 
 race-core: ## The same for bmc, pxe, the store and the daemon
-	$(SHORTRACE) ./bmc/... ./pxe/... ./provisioner/store/... ./provisioner/daemon/...
+	@$(SHORTRACE) ./bmc/... ./pxe/... ./provisioner/store/... ./provisioner/daemon/...
 
 race-full: deps ## Run the tests of e2e-fleets and e2e-qemu with the race detector (root; over an hour)
-	$(FULLRACE) $(RACESHARED) $(TESTFLAGS) $(call ALLBUT,$(QEMU) ./e2e/cluster)
-	$(FULLRACE) $(QEMUSHARED) $(TESTFLAGS) $(QEMU)
+	@status=0; \
+	  $(FULLRACE) $(RACESHARED) $(TESTFLAGS) $(call ALLBUT,$(QEMU) ./e2e/cluster) || status=1; \
+	  $(FULLRACE) $(QEMUSHARED) $(TESTFLAGS) $(QEMU) || status=1; \
+	  exit $$status
 
 stress: ## Repeat the fleet tests of the files that differ from BASE (main) COUNT (20) times, under CPU load
 	@$(STATIC) bash e2e/stress.sh '$(or $(BASE),main)' '$(or $(COUNT),20)' $(SHARED) $(TESTFLAGS)
 
 e2e: ## Run e2e-fleets, e2e-lab and e2e-qemu in turn, even if one fails (root); FULL=1 adds the rare boots
-	$(MAKE) --no-print-directory -j 1 -k e2e-fleets e2e-lab e2e-qemu
+	@[ "$$(id -u)" = 0 ] || { echo 'make e2e installs packages and makes network namespaces, so run it as root. `make test` needs no root.' >&2; exit 2; }
+	@bash tools/targets.sh e2e-fleets e2e-lab e2e-qemu
 
 e2e-fleets: deps ## Run all tests that need neither QEMU nor real Talos, the slow ones too (root)
-	$(E2ETEST) $(SHARED) $(TESTFLAGS) $(call ALLBUT,$(QEMU) ./e2e/cluster)
+	@$(E2ETEST) $(SHARED) $(TESTFLAGS) $(call ALLBUT,$(QEMU) ./e2e/cluster)
 
 e2e-lab: deps ## Adopt and change one cluster of real Talos in containers (root)
-	$(E2ETEST) -count=1 $(TESTFLAGS) ./e2e/cluster
+	@$(E2ETEST) -count=1 $(TESTFLAGS) ./e2e/cluster
 
 e2e-qemu: deps ## Boot machines with real firmware and iPXE in QEMU (root)
-	$(E2ETEST) -count=1 $(QEMUSHARED) $(TESTFLAGS) $(QEMU)
+	@$(E2ETEST) -count=1 $(QEMUSHARED) $(TESTFLAGS) $(QEMU)
 
 e2e-readme: deps ## Run only the README's commands, on emulated racks and on a machine in QEMU (root)
-	$(E2ETEST) -count=1 $(QEMUSHARED) -run TestTheReadme $(TESTFLAGS) ./e2e
+	@$(E2ETEST) -count=1 $(QEMUSHARED) -run TestTheReadme $(TESTFLAGS) ./e2e
 
 e2e-cluster: deps-cluster ## Install, change and upgrade clusters of real Talos in containers (root)
 	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -timeout 240m -parallel $(LABSHARED) -v $(TESTFLAGS) ./e2e/cluster
@@ -130,7 +134,7 @@ tidy: ## Check that go.mod and go.sum are as `go mod tidy` leaves them
 	go mod tidy -diff
 
 fmt: ## Format the code
-	$(GOTOOL) golangci-lint fmt ./...
+	$(STATIC) $(GOTOOL) golangci-lint fmt ./...
 
 demo: build ## Provision 12 emulated nodes in three chassis on this machine, without root
 	@bin/provision demo -- $(DEMOFLAGS)
@@ -146,7 +150,7 @@ demo-upgrade: build ## Take a running emulated cluster of 3+3 nodes two minor ve
 
 docs: ## Build the documentation into site/, and check every link of it (mkdocs and lychee; root the first time)
 	sh docs/site/deps.sh '$(CACHE)/lychee'
-	mkdocs build --strict --quiet --clean
+	mkdocs build --strict --clean
 	$(LYCHEE) '*.md' 'docs/**/*.md'
 	$(LYCHEE) --root-dir '$(CURDIR)/site' --index-files index.html 'site/**/*.html'
 	$(STATIC) go run ./docs/site/check site

@@ -31,6 +31,7 @@ report_until_exit() {
   done
 }
 
+echo "compiling and running tests, with a report every $interval s" >&2
 report_until_exit >&2 &
 # The command takes over this process, so signals reach it, and its status is the script's.
 exec "$@"

@@ -19,9 +19,11 @@ import (
 func runGate(t *testing.T, variables ...string) (calls []string, err error) {
 	t.Helper()
 	folder := t.TempDir()
-	const standIn = "#!/bin/sh\necho \"$*$TESTFLAGS\" >>calls\n[ \"$1\" != \"$BROKEN\" ]\n"
+	const standIn = "#!/bin/sh\nshift # a flag\necho \"$*$TESTFLAGS\" >>calls\n[ \"$1\" != \"$BROKEN\" ]\n"
 	must(t, programs.WriteScript(filepath.Join(folder, "make"), standIn))
-	write(t, filepath.Join(folder, ".ci/run"), read(t, repository(t), ".ci/run"))
+	for _, script := range []string{".ci/run", "tools/targets.sh"} {
+		write(t, filepath.Join(folder, script), read(t, repository(t), script))
+	}
 	environment := []string{"-i", "PATH=" + folder + ":" + os.Getenv("PATH")}
 	result := try(t, folder, "env", slices.Concat(environment, variables, []string{"bash", ".ci/run"})...)
 	return strings.Split(strings.TrimSpace(read(t, folder, "calls")), "\n"), result.err
