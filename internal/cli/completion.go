@@ -51,13 +51,18 @@ func (a *app) flagWords() map[string]cobra.CompletionFunc {
 	}
 }
 
+func isCompletionRequest(arg string) bool {
+	return arg == cobra.ShellCompRequestCmd || arg == cobra.ShellCompNoDescRequestCmd
+}
+
 // complete sets the completion of arguments and flags for root and all commands below it.
 func (a *app) complete(root *cobra.Command) {
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	words := a.flagWords()
 	eachCommand(root, func(c *cobra.Command) {
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if complete := words[f.Name]; complete != nil {
+			// cobra keeps these in a global map, and with them all commands, until the process ends.
+			if complete := words[f.Name]; complete != nil && a.completing {
 				// It fails only for an unknown flag, and for one that is registered already.
 				_ = c.RegisterFlagCompletionFunc(f.Name, onlyPlain(complete))
 			}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -82,6 +83,8 @@ type app struct {
 	bmcs *bmc.Pool
 	// loaded is the first configuration that the command has read, or nil.
 	loaded atomic.Pointer[settings.File]
+	// completing is set if a shell asks for completions.
+	completing bool
 }
 
 // flags has the flags of root. The environment and provision.yaml give the values of empty ones.
@@ -150,6 +153,7 @@ func Run(ctx context.Context, args []string, caller Caller) int {
 	a := &app{
 		in: caller.In, out: shown.NewWriter(caller.Out), errOut: shown.NewWriter(caller.ErrOut), terminal: caller.Terminal,
 		flags: flags{sudo: caller.Sudo}, interrupted: ctx.Done(), bmcs: new(bmc.Pool),
+		completing: slices.ContainsFunc(args, isCompletionRequest),
 	}
 	root := rootCommand(a)
 	root.SetArgs(args)

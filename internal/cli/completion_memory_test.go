@@ -1,0 +1,26 @@
+package cli
+
+import (
+	"bytes"
+	"io"
+	"runtime"
+	"testing"
+	"weak"
+)
+
+// The fleet tests run thousands of commands in one process.
+func TestAFinishedCommandIsGarbageCollected(t *testing.T) {
+	t.Parallel()
+	out := new(bytes.Buffer)
+	kept := weak.Make(out)
+	if status := Run(t.Context(), []string{"version"}, Caller{Out: out, ErrOut: io.Discard}); status != exitDone {
+		t.Fatalf("status %d", status)
+	}
+	// A sync.Pool keeps its items for one more cycle.
+	for range 3 {
+		runtime.GC()
+	}
+	if kept.Value() != nil {
+		t.Error("the command's output is still referenced")
+	}
+}
