@@ -4,7 +4,6 @@
 set -u
 interval=${1:?give the seconds between two reports}
 shift
-root=$(pwd -P)
 
 # list_work PID prints a line for each compiler, linker and test binary below a process.
 list_work() {
@@ -14,7 +13,8 @@ list_work() {
     case $program in
     */compile) echo compiling ;;
     */link) echo linking ;;
-    *.test) realpath -qe --relative-to="$root" "/proc/$child/cwd" | sed 's/^/testing /' ;;
+    # A test may change its folder, so this takes the one in which it was started.
+    *.test) grep -sz '^PWD=' "/proc/$child/environ" | tr '\0' '\n' | sed "s|^PWD=$PWD/|testing |" ;;
     */go) list_work "$child" ;;
     esac
   done
