@@ -88,6 +88,7 @@ stress: ## Repeat the fleet tests of the files that differ from BASE (main) COUN
 e2e: ## Run e2e-fleets, e2e-lab and e2e-qemu in turn, even if one fails (root); FULL=1 adds the rare boots
 	@[ "$$(id -u)" = 0 ] || { echo 'make e2e installs packages and makes network namespaces, so run it as root. `make test` needs no root.' >&2; exit 2; }
 	@bash tools/targets.sh e2e-fleets e2e-lab e2e-qemu
+	@$(if $(findstring -run,$(TESTFLAGS)),echo 'A target with "DONE 0 tests" has none that -run matches.')
 
 e2e-fleets: deps ## Run all tests that need neither QEMU nor real Talos, the slow ones too (root)
 	@$(E2ETEST) $(SHARED) $(TESTFLAGS) $(call ALLBUT,$(QEMU) ./e2e/cluster)
