@@ -1,0 +1,62 @@
+package kubernetes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// explainUnready says why a pod is not Ready. It quotes neither logs nor termination messages, in which an application may
+// print its secrets (I9).
+func (c *Cluster) explainUnready(ctx context.Context, pod *corev1.Pod) string {
+	for _, condition := range pod.Status.Conditions {
+		if condition.Type == corev1.PodScheduled && condition.Status == corev1.ConditionFalse {
+			message, _, _ := strings.Cut(condition.Message, " preemption:")
+			return shorten(condition.Reason + ": " + message)
+		}
+	}
+	reason := unreadyReason(pod)
+	for _, container := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		end := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
+		// A container that a reboot has ended has the reason Unknown.
+		if !container.Ready && container.State.Running == nil && end != nil && end.ExitCode != 0 && end.Reason != "Unknown" {
+			return fmt.Sprintf("%s: container %s exited with code %d (%s)", reason, container.Name, end.ExitCode, end.Reason)
+		}
+	}
+	if warning := c.readLastWarning(ctx, pod.Namespace, pod.UID); warning != "" {
+		return reason + ": " + warning
+	}
+	return reason
+}
+
+// readLastWarning returns the newest Warning event of an object, or "".
+func (c *Cluster) readLastWarning(ctx context.Context, namespace string, object types.UID) string {
+	options := metav1.ListOptions{FieldSelector: "type=Warning,involvedObject.uid=" + string(object)}
+	warnings, err := events.listIn(ctx, c, namespace, options)
+	if err != nil || len(warnings) == 0 {
+		return ""
+	}
+	last := slices.MaxFunc(warnings, func(a, b corev1.Event) int { return lastSeen(&a).Compare(lastSeen(&b)) })
+	return shorten(last.Message)
+}
+
+func lastSeen(event *corev1.Event) time.Time {
+	return cmp.Or(event.LastTimestamp.Time, event.CreationTimestamp.Time)
+}
+
+// shorten makes a message of Kubernetes fit into one line of ours.
+func shorten(message string) string {
+	const mostRunes = 300
+	line := []rune(strings.Join(strings.Fields(message), " "))
+	if len(line) > mostRunes {
+		return string(line[:mostRunes]) + "…"
+	}
+	return string(line)
+}
