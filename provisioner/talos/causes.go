@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/internal/util/logline"
 )
 
 // FailureCauses returns the last error of the container runtime if that does not work, or else of each static pod that has
@@ -21,7 +23,7 @@ func (a Admin) FailureCauses(ctx context.Context, host string) (causes []string,
 		containers, errRuntime := listContainers(ctx, c)
 		if errRuntime != nil {
 			log, err := readLog(ctx, c, "cri", logTail)
-			add("the container runtime", findLastLine(log, pluginLine))
+			add("the container runtime", logline.FindLast(log, pluginLine))
 			return err
 		}
 		pods, err := listStaticPods(ctx, c)
@@ -31,7 +33,7 @@ func (a Admin) FailureCauses(ctx context.Context, host string) (causes []string,
 			if exit.at.Before(configured) {
 				continue
 			}
-			add(pod.Metadata.Name, findLastError(exit.log))
+			add(pod.Metadata.Name, logline.FindLastError(exit.log))
 			if pod.Metadata.Name == string(APIServer) && len(causes) > 0 {
 				break // the others exit without it
 			}
@@ -75,9 +77,9 @@ func explainCrash(event string, readLog func() string) string {
 	if err != nil {
 		return event
 	}
-	line := findLastError(tail)
+	line := logline.FindLastError(tail)
 	if line == "" && indentedLine.MatchString(tail) {
-		line = findLastLine(readLog(), fatalLine)
+		line = logline.FindLastFatal(readLog())
 	}
 	if line == "" {
 		return event

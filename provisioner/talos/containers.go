@@ -19,6 +19,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/talos-provision/provision/internal/util/logline"
 )
 
 // podDefinition is the part of a static pod by which its containers are judged.
@@ -137,7 +139,7 @@ func (p staticPod) readExit(ctx context.Context, c *session, containers []*machi
 // readRecentExit also returns a crash of the last minute if the container runs again, as it does for moments in a crash loop.
 func (p staticPod) readRecentExit(ctx context.Context, c *session, containers []*machine.ContainerInfo) containerExit {
 	stopped := slices.DeleteFunc(slices.Clone(containers), func(o *machine.ContainerInfo) bool { return o.GetStatus() == containerRunning })
-	if exit := p.readExit(ctx, c, stopped); time.Since(exit.at) < time.Minute && findLastLine(exit.log, fatalLine) != "" {
+	if exit := p.readExit(ctx, c, stopped); time.Since(exit.at) < time.Minute && logline.FindLastFatal(exit.log) != "" {
 		return exit
 	}
 	return p.readExit(ctx, c, containers)

@@ -16,6 +16,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+
+	"github.com/talos-provision/provision/internal/util/logline"
 )
 
 // Effects are what a node has made of its active config. Values that a version does not report are empty.
@@ -98,9 +100,9 @@ func (e *Effects) readPods(ctx context.Context, c *session) error {
 		}
 		exit := p.readExit(ctx, c, containers)
 		switch {
-		case p.needsAPIServer() && apiOutage.MatchString(findLastError(exit.log)):
+		case p.needsAPIServer() && apiOutage.MatchString(logline.FindLastError(exit.log)):
 			pod.Ready, pod.Exit = false, "" // an API server may be Ready a minute before it serves
-		case findLastLine(exit.log, fatalLine) != "":
+		case logline.FindLastFatal(exit.log) != "":
 			crash := p.describeCrash(ctx, c, containers, exit)
 			crash.Exit = cmp.Or(pod.Exit, crash.Exit) // only the status has an exit code
 			pod = crash

@@ -1,46 +1,18 @@
 package talos
 
 import (
-	"cmp"
 	"encoding/json"
 	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
 
 var (
-	// fatalLine matches the last words of a program that gives up: those of Go, cobra, klog, zap and logrus.
-	fatalLine = regexp.MustCompile(`^(panic: |fatal error: |Error: |F\d{4} |flag provided but not defined|invalid (boolean )?value )|"command failed"|"level":"(fatal|panic)"|level=fatal|failed to verify flags`)
-	// errorLine matches the errors that a program may survive.
-	errorLine = regexp.MustCompile(`^E\d{4} |"err":|"level":"error"|level=error`)
 	// pluginLine matches why containerd runs without its CRI plugin.
 	pluginLine = regexp.MustCompile(`failed to load plugin.*\bcri\b`)
 	// indentedLine matches a part of a stack trace or of a usage text.
 	indentedLine = regexp.MustCompile(`(?m)^[ \t]+\S`)
-
-	// These match what the container runtime and klog put before a message.
-	criPrefix  = regexp.MustCompile(`^(\S+) std(?:out|err) [FP] `)
-	klogPrefix = regexp.MustCompile(`^[EF]\d{4} [^\]]*\] `)
-	// messageField matches the message and the error of a structured line, in text or JSON.
-	messageField = regexp.MustCompile(`(?:^|\b(?:msg|err|error)(?:=|":))("(?:[^"\\]|\\.)*")`)
 )
-
-func findLastError(log string) string {
-	return cmp.Or(findLastLine(log, fatalLine), findLastLine(log, errorLine))
-}
-
-// findLastLine returns the message of the last line that matches, or "". It may quote the config (I9).
-func findLastLine(log string, wanted *regexp.Regexp) string {
-	for _, line := range slices.Backward(strings.Split(log, "\n")) {
-		line = criPrefix.ReplaceAllString(line, "")
-		if wanted.MatchString(line) {
-			return extractMessage(line)
-		}
-	}
-	return ""
-}
 
 // findCommonestError reads the kubelet's JSON log. A sound kubelet logs errors too, but retries most often what it needs.
 func findCommonestError(log string, since time.Time) (commonest string) {
@@ -59,18 +31,6 @@ func findCommonestError(log string, since time.Time) (commonest string) {
 		}
 	}
 	return commonest
-}
-
-// extractMessage drops the time, the source and the escapes of a log line.
-func extractMessage(line string) string {
-	line = klogPrefix.ReplaceAllString(line, "")
-	var parts []string
-	for _, field := range messageField.FindAllStringSubmatch(line, -1) {
-		if text, err := strconv.Unquote(field[1]); err == nil && text != "command failed" {
-			parts = append(parts, text)
-		}
-	}
-	return cmp.Or(strings.Join(parts, ": "), line)
 }
 
 // parseLastTime returns when the last line of a container's log was written, or the zero time.

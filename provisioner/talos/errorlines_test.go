@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/talos-provision/provision/internal/util/logline"
 )
 
 // errorLogs have the forms of the logs of a real node, and their last errors.
@@ -19,7 +21,7 @@ var errorLogs = map[string]string{
 func TestTheLastErrorOfALogIsFoundWithoutItsEscapes(t *testing.T) {
 	t.Parallel()
 	for log, want := range errorLogs {
-		if got := findLastError(log); got != want {
+		if got := logline.FindLastError(log); got != want {
 			t.Errorf("%q: got %q", log, got)
 		}
 	}
@@ -41,7 +43,7 @@ func FuzzLastError(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, log string) {
 		parseLastTime(log)
-		if got := shortenChain(findLastError(log)); len(got) > 2*longestFailure || strings.Contains(got, "\n") {
+		if got := shortenChain(logline.FindLastError(log)); len(got) > 2*longestFailure || strings.Contains(got, "\n") {
 			t.Errorf("got %q", got)
 		}
 	})
