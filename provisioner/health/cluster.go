@@ -15,6 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/cluster/pending"
+	"github.com/talos-provision/provision/internal/cluster/systempods"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
@@ -66,6 +67,9 @@ type Cluster struct {
 	peers, omitted []inventory.Node
 	// objects lists the Nodes at most once after each observation.
 	objects func() map[string]kubernetes.Node
+	// connection and restarted also ask only once.
+	connection func() *connection
+	restarted  func(systempods.Restart) bool
 	// seen and verdict are the results of the last Inspect.
 	seen      verdict.Observation
 	verdict   verdict.Verdict
@@ -93,6 +97,10 @@ func (r *Cluster) observe(ctx context.Context) error {
 		r.nodes[i].machine = m
 	}
 	r.nodes = slices.DeleteFunc(r.nodes, func(n member) bool { return n.machine != nil && !n.machine.Member() })
+	r.connection = sync.OnceValue(func() *connection { return r.connect(ctx) })
+	r.restarted = pending.CacheRestarted(func(restart systempods.Restart) bool {
+		return r.connection() != nil && r.connection().api.HasRestarted(ctx, restart)
+	})
 	r.objects = sync.OnceValue(func() map[string]kubernetes.Node { return r.listNodes(ctx) })
 	return err
 }

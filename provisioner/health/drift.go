@@ -146,5 +146,5 @@ func (r *Cluster) pendingOf(n member, found drift.Node) []machineconfig.Pending 
 		}
 		return nil
 	}
-	return r.pending.Of(pending.Node{Running: n.machine.Running, Active: found.Active, Cluster: r.Name, Drift: found.Drift, Object: object})
+	return r.pending.Of(pending.Node{Running: n.machine.Running, Active: found.Active, Cluster: r.Name, Drift: found.Drift, Object: object, Restarted: r.restarted})
 }

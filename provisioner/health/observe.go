@@ -14,8 +14,14 @@ import (
 // callTimeout limits a request to Kubernetes or etcd. Neither answers without a quorum.
 const callTimeout = 5 * time.Second
 
-// listNodes returns the Node objects by name, or nil if this host cannot list them. The nodes must have been observed.
-func (r *Cluster) listNodes(ctx context.Context) map[string]kubernetes.Node {
+// connection is the Kubernetes API, and the control plane that has issued its kubeconfig.
+type connection struct {
+	api  *kubernetes.Cluster
+	host string
+}
+
+// connect returns nil if no control plane issues a kubeconfig. The nodes must have been observed.
+func (r *Cluster) connect(ctx context.Context) *connection {
 	var hosts []string
 	for _, n := range r.nodes {
 		if n.serves() {
@@ -32,21 +38,30 @@ func (r *Cluster) listNodes(ctx context.Context) map[string]kubernetes.Node {
 			continue
 		}
 		api, err := kubernetes.Connect(kubeconfig, callTimeout)
-		if err != nil {
-			continue
+		if err == nil { // each kubeconfig has the same endpoint
+			return &connection{api, host}
 		}
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		listed, err := api.Nodes(ctx)
-		if cancel(); err != nil { // each kubeconfig has the same endpoint
-			return nil
-		}
-		objects := make(map[string]kubernetes.Node, len(listed))
-		for _, object := range listed {
-			objects[object.Name] = object
-		}
-		return objects
 	}
 	return nil
+}
+
+// listNodes returns the Node objects by name, or nil if this host cannot list them.
+func (r *Cluster) listNodes(ctx context.Context) map[string]kubernetes.Node {
+	c := r.connection()
+	if c == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	listed, err := c.api.Nodes(ctx)
+	if err != nil {
+		return nil
+	}
+	objects := make(map[string]kubernetes.Node, len(listed))
+	for _, object := range listed {
+		objects[object.Name] = object
+	}
+	return objects
 }
 
 // running returns what the node's Talos has reported.
@@ -70,7 +85,7 @@ func (m member) serves() bool {
 	return m.running().Reached && m.runsAs() == roleControlPlane && m.machine.Stale() == nil
 }
 
-// observeCluster adds etcd and the Node objects to what the nodes have reported.
+// observeCluster adds etcd, the Node objects and the pods of the network to what the nodes have reported.
 func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 	objects := r.objects()
 	o := verdict.Observation{Cluster: r.Name, Time: time.Now(), Listed: objects != nil, RotationPass: r.rotationPass}
@@ -80,6 +95,7 @@ func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 		if n.machine != nil && n.machine.Stale() != nil { // its Talos knows another etcd
 			seen.Talos = talos.Running{Host: n.address()}
 		}
+		seen.Held = n.machine != nil && n.machine.Known.Hold != nil
 		if object, listed := objects[seen.Talos.Kubernetes.Name]; listed {
 			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours}
 		}
@@ -90,5 +106,10 @@ func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 	}
 	o.Partial = slices.ContainsFunc(r.nodes, func(n member) bool { return n.runsAs() == "" }) || slices.ContainsFunc(r.omitted, mayBeControlPlane)
 	o.Etcd = verdict.SurveyEtcd(ctx, planes, max(len(planes), 1), callTimeout)
+	if o.Listed {
+		ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
+		defer cancel()
+		o.Network = o.SurveyNetwork(ctx, r.connection().api, r.admin, r.connection().host)
+	}
 	return o
 }

@@ -147,12 +147,12 @@ func (c *Cluster) applyManifest(ctx context.Context, known resources, object *un
 		return false, nil
 	}
 	if hasInventory {
-		annotations := maps.Clone(object.GetAnnotations())
-		if annotations == nil {
-			annotations = map[string]string{}
+		setAnnotation(object, annotationInventory, constants.KubernetesBootstrapManifestsInventoryName)
+	}
+	if !isNew && object.GetKind() == "ConfigMap" {
+		if err := c.stampConfigMap(ctx, before, object); err != nil {
+			return false, err
 		}
-		annotations[annotationInventory] = constants.KubernetesBootstrapManifestsInventoryName
-		object.SetAnnotations(annotations)
 	}
 	after, err := client.Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: constants.KubernetesFieldManagerName, Force: true, DryRun: o.dryRun()})
 	if err != nil {
@@ -169,6 +169,13 @@ func (c *Cluster) applyManifest(ctx context.Context, known resources, object *un
 		return false, nil
 	}
 	return true, nil
+}
+
+func setAnnotation(object *unstructured.Unstructured, key, value string) {
+	annotations := map[string]string{}
+	maps.Copy(annotations, object.GetAnnotations())
+	annotations[key] = value
+	object.SetAnnotations(annotations)
 }
 
 // sameContent ignores who owns which field. A dry run keeps the version of an object, so only the content shows a change.

@@ -3,11 +3,12 @@ package kubernetes
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/labels"
 )
 
 // podCounts has the status fields that are equal when all pods run with the newest template.
@@ -41,24 +42,26 @@ func (c *Cluster) RolledOut(ctx context.Context, objects []map[string]any) error
 		all := status(names[0])
 		for i, name := range names[1:] {
 			if n := status(name); n != all {
-				return fmt.Errorf("%s has %d of %d pods %s%s", what, n, all, []string{"updated", "available"}[i], c.describeStuckPod(ctx, now))
+				shortfall := fmt.Errorf("%s has %d of %d pods %s", what, n, all, []string{"updated", "available"}[i])
+				return c.addPodCause(ctx, workload{kind: now.GroupVersionKind(), namespace: now.GetNamespace(), name: now.GetName()}, shortfall)
 			}
 		}
 	}
 	return nil
 }
 
-// describeStuckPod continues an error with the waiting reason of one of a workload's pods, if there is any.
-func (c *Cluster) describeStuckPod(ctx context.Context, workload *unstructured.Unstructured) string {
-	match, found, _ := unstructured.NestedStringMap(workload.Object, "spec", "selector", "matchLabels")
-	if !found {
-		return ""
+// addPodCause continues an error with a pod of the workload that is not Ready. It wraps a *systempods.Fault if there is one.
+func (c *Cluster) addPodCause(ctx context.Context, w workload, shortfall error) error {
+	found, _ := c.replicasOf(ctx, w, newResources(c)) // the shortfall is reported without a pod
+	unready := slices.DeleteFunc(found.pods, func(pod corev1.Pod) bool { return ready(&pod) })
+	if len(unready) == 0 {
+		return shortfall
 	}
-	list, _ := pods.listIn(ctx, c, workload.GetNamespace(), metav1.ListOptions{LabelSelector: labels.Set(match).String()})
-	for i := range list {
-		if pod := &list[i]; !ready(pod) && pod.DeletionTimestamp == nil {
-			return fmt.Sprintf(": the pod %s with the image %s is not ready (%s)", pod.Name, pod.Spec.Containers[0].Image, unreadyReason(pod))
+	for i := range unready {
+		if fault := c.findFault(&unready[i]); fault != nil {
+			return fmt.Errorf("%w: %w", shortfall, fault)
 		}
 	}
-	return ""
+	pod := &unready[0]
+	return fmt.Errorf("%w: the pod %s with the image %s is not ready (%s)", shortfall, pod.Name, pod.Spec.Containers[0].Image, c.explainUnready(ctx, pod))
 }

@@ -2,7 +2,11 @@ package upgrade
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+
+	"github.com/talos-provision/provision/internal/cluster/systempods"
 )
 
 // ComponentManifests is the task in which a control plane brings the objects that Talos keeps in Kubernetes up to date.
@@ -86,6 +90,27 @@ func (k configChange) againstManifests(plan Plan) string {
 		}
 	}
 	return ""
+}
+
+// explainManifestFault completes the failure of a manifest step whose pods keep failing. Neither a retry nor a skip helps them.
+func (n *node) explainManifestFault(ctx context.Context, f *failure) {
+	fault, found := errors.AsType[*systempods.Fault](f.err)
+	if !found {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
+	defer cancel()
+	fault.ReadLastError(ctx, n.r.talos, n.record.Host)
+	f.err = fmt.Errorf("%w%s", f.err, fault.Quote())
+	switch {
+	case n.record.Config == "": // an upgrade of Kubernetes has no way back
+		f.hint = "fix the pod's error, and run " + resumeHint
+	case n.r.o.Rotation != nil: // a revert would delete secrets that the nodes have
+		f.hint = "fix the pod's error, and run `provision cluster rotate NAME`"
+	default:
+		f.hint = "revert or fix the change, and run `provision config apply --cluster NAME`"
+	}
+	f.hint += "; `" + fault.Command() + "` has the whole error"
 }
 
 // released reports whether a failed task has left its node in a state that the next change of configs can begin with.

@@ -80,6 +80,7 @@ func (n *node) enterStep(ctx context.Context, s step, message string, change fun
 func (n *node) Fail(ctx context.Context, err error) error {
 	f := &failure{verdict: VerdictUnfit, err: err}
 	_ = errors.As(n.addCauses(ctx, err), &f)
+	n.explainManifestFault(ctx, f)
 	failed := n.update(ctx, func(r *Record) {
 		r.FailedIn, r.FailedStep = r.State, r.Step
 		r.State, r.Step, r.Message = Failed, "", string(f.verdict)

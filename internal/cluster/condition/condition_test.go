@@ -87,6 +87,15 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 			},
 			summary{web.ConditionBlocked, []string{web.BlockerRejected, web.BlockerRolloutFailed, web.BlockerCordoned}, "git revert --no-edit --no-merges aaaaaaaaaaaa..bbbbbbbbbbbb && git push"},
 		},
+		"a failed manifest step": {
+			func(f *condition.Facts) {
+				failed(f)
+				f.Rollout.Software = "config"
+				f.Rollout.Nodes[0] = web.UpgradeNode{Node: "n1", State: "Failed", Message: "manifests not applied"}
+				f.Record.Started = &record.StartedRollout{Run: "u1", Commits: "a..b"}
+			},
+			summary{web.ConditionSuspended, []string{web.BlockerRolloutFailed}, "git revert --no-edit --no-merges a..b && git push"},
+		},
 		"an unsigned commit": {
 			func(f *condition.Facts) {
 				f.Inventory.Refused = &web.Refusal{Generation: "bbbbbbbbbbbbbbbb", Reason: "unsigned"}

@@ -122,7 +122,7 @@ func (f Facts) findBadCommits(n web.UpgradeNode) string {
 	if started == nil || started.Run != u.ID || !rollout.Of(u.Software).Configures || u.Withdrawn || f.Rotation != nil {
 		return ""
 	}
-	if verdict := upgrade.Verdict(n.Message); verdict != upgrade.VerdictUndone && verdict != upgrade.VerdictNotReady {
+	if !slices.Contains([]upgrade.Verdict{upgrade.VerdictUndone, upgrade.VerdictNotReady, upgrade.VerdictManifests}, upgrade.Verdict(n.Message)) {
 		return ""
 	}
 	return started.Commits

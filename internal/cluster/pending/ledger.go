@@ -25,7 +25,7 @@ func Load(s State) (Book, error) {
 	book := Book{}
 	for installation, keys := range stored {
 		for _, k := range keys {
-			book[installation] = append(book[installation], Entry{Path: k.Path, Effect: machineconfig.Effect(k.Effect), Was: k.Was, Talos: k.Talos, Run: k.Run, Boot: k.Boot, Marks: k.Marks})
+			book[installation] = append(book[installation], Entry{Path: k.Path, Effect: machineconfig.Effect(k.Effect), Was: k.Was, Talos: k.Talos, Run: k.Run, Boot: k.Boot, Marks: k.Marks, Restarts: k.Restarts})
 		}
 	}
 	return book, nil
@@ -99,7 +99,7 @@ func (l *Ledger) update(installations []string, change func([]Entry) []Entry) er
 		book[installation], changed[installation] = entries, nil
 		for _, e := range entries {
 			changed[installation] = append(changed[installation], record.PendingKey{
-				Path: e.Path, Effect: string(e.Effect), Was: e.Was, Talos: e.Talos, Run: e.Run, Boot: e.Boot, Marks: e.Marks,
+				Path: e.Path, Effect: string(e.Effect), Was: e.Was, Talos: e.Talos, Run: e.Run, Boot: e.Boot, Marks: e.Marks, Restarts: e.Restarts,
 			})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/systempods"
 	"github.com/talos-provision/provision/internal/util/memo"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -40,6 +41,8 @@ type Entry struct {
 	Boot string `json:"boot,omitempty"`
 	// Marks are the fingerprints of the labels and taints that the key has had, separated by spaces.
 	Marks string `json:"marks,omitempty"`
+	// Restarts are the workloads whose pods have not read a changed ConfigMap, separated by spaces.
+	Restarts string `json:"restarts,omitempty"`
 }
 
 // Node is what a node runs now.
@@ -52,6 +55,8 @@ type Node struct {
 	Drift machineconfig.Drift
 	// Object returns a Node object by its name, or nil if it cannot be read. Only keys of the registration call it.
 	Object func(name string) *machineconfig.NodeObject
+	// Restarted reports whether a restart is known to be done. It may be nil.
+	Restarted func(systempods.Restart) bool
 }
 
 // Installation identifies what runs on a machine under any name (I11), until it is installed anew. A container has no
@@ -76,6 +81,8 @@ func (n Node) fingerprints(path string) []string {
 // awaits reports whether the effect of an entry is still to come.
 func (n Node) awaits(e Entry) bool {
 	switch r := n.Running; {
+	case e.Restarts != "":
+		return len(n.listRestartCommands(e)) > 0
 	case e.Effect == machineconfig.EffectRegistration:
 		return n.registrationNeeds(e) != ""
 	case e.Effect == machineconfig.EffectUpgrade && r.Err == nil && e.Talos != n.talos(),
@@ -87,6 +94,9 @@ func (n Node) awaits(e Entry) bool {
 
 // remedy says what brings about the effect of an entry.
 func (n Node) remedy(e Entry) string {
+	if e.Restarts != "" {
+		return "new pods, which read the changed ConfigMap: `" + strings.Join(n.listRestartCommands(e), " && ") + "`"
+	}
 	if e.Effect == machineconfig.EffectRegistration {
 		return n.registrationNeeds(e)
 	}
@@ -139,7 +149,9 @@ func (b Book) HasBegun(n Node, effect machineconfig.Effect) bool {
 func (b Book) with(n Node, keys []machineconfig.Key, run string) []Entry {
 	entries := slices.DeleteFunc(slices.Clone(b[Installation(n.Running)]), func(e Entry) bool { return e.Run != run && !n.awaits(e) })
 	for _, k := range keys {
-		i := slices.IndexFunc(entries, func(e Entry) bool { return e.Effect == k.Effect && strings.HasPrefix(k.Path+".", e.Path+".") })
+		i := slices.IndexFunc(entries, func(e Entry) bool {
+			return e.Effect == k.Effect && e.Restarts == "" && strings.HasPrefix(k.Path+".", e.Path+".")
+		})
 		if i < 0 {
 			i, entries = len(entries), append(entries, n.newEntry(k))
 		}

@@ -20,6 +20,7 @@ type cluster struct {
 	// partial means that it also has nodes in other sites.
 	partial bool
 	etcd    verdict.Etcd
+	network verdict.Network
 	verdict verdict.Verdict
 
 	api      *kubernetes.Cluster

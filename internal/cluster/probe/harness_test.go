@@ -115,6 +115,8 @@ func (s *site) open(inventory.Node, time.Duration) (Talos, error) {
 	return s, nil
 }
 
+func (*site) Redact(_ context.Context, _, message string) (string, error) { return message, nil }
+
 func (s *site) powerState(context.Context, inventory.Node) (bmc.PowerState, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

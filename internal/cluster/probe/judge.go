@@ -27,6 +27,7 @@ const (
 	reasonStaticPod    = "StaticPodNotReady"
 	reasonController   = "ControllerFailing"
 	reasonPressure     = "NodePressure"
+	reasonNetworkPod   = "NetworkPodFailing"
 	reasonDiagnostic   = "TalosDiagnostic"
 	reasonRetrying     = "ControllerRetrying"
 	reasonNotReady     = "NodeNotReady"
@@ -60,6 +61,7 @@ var reasons = map[string]struct {
 	reasonStaticPod:    {lifecycle.Degraded, "a static pod is not ready", "check `talosctl get staticpodstatus` on it"},
 	reasonController:   {lifecycle.Degraded, "Talos has not carried out its machine config", ""}, // the finding has the remedy
 	reasonPressure:     {lifecycle.Degraded, "it is short of resources", ""},
+	reasonNetworkPod:   {lifecycle.Degraded, "its CNI, kube-proxy or DNS pod fails", ""},
 	reasonDiagnostic:   {lifecycle.Degraded, "a check of Talos fails", ""},
 	reasonRetrying:     {lifecycle.HealthUnknown, "a controller of Talos has not retried yet", ""},
 	reasonTalosSilent:  {lifecycle.Degraded, "Talos does not respond, but its Node is Ready", "check the route and the firewall from this host to its port 50000"},

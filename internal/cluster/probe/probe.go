@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/systempods"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -45,6 +46,7 @@ const (
 // Talos is the Talos API of a cluster's nodes. talos.Admin implements it.
 type Talos interface {
 	verdict.EtcdAPI
+	systempods.Redactor
 	Vitals(ctx context.Context, host string, identified func(identity.Facts) bool) talos.Vitals
 	Kubeconfig(ctx context.Context, host string) ([]byte, error)
 }
@@ -157,6 +159,8 @@ func (p *Prober) Sweep(ctx context.Context, interval time.Duration) error {
 		return err
 	}
 	for _, c := range p.clusters {
+		seen := c.buildObservation()
+		lists.Go(func() { c.surveyNetwork(ctx, seen) })
 		lists.Go(func() { c.surveyEtcd(ctx) })
 	}
 	p.askBMCs(ctx, powerIntervals*interval)

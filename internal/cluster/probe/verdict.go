@@ -38,9 +38,23 @@ func (c *cluster) surveyEtcd(ctx context.Context) {
 	}
 }
 
-// judge keeps the verdict on the members, and returns its findings by node.
-func (c *cluster) judge() map[string][]verdict.Finding {
-	o := verdict.Observation{Cluster: c.name, Time: time.Now(), Etcd: c.etcd, Listed: c.objects != nil, Partial: c.partial}
+// surveyNetwork keeps the last faults while it cannot read the pods, because that is no recovery (I14).
+func (c *cluster) surveyNetwork(ctx context.Context, seen verdict.Observation) {
+	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.answers() && n.controlPlane })
+	if i < 0 || !seen.Listed {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, powerWait)
+	defer cancel()
+	network := seen.SurveyNetwork(ctx, c.api, c.nodes[i].talos, c.nodes[i].host)
+	if network.Err != nil && len(network.Faults) == 0 {
+		network.Faults = c.network.Faults
+	}
+	c.network = network
+}
+
+func (c *cluster) buildObservation() verdict.Observation {
+	o := verdict.Observation{Cluster: c.name, Time: time.Now(), Etcd: c.etcd, Network: c.network, Listed: c.objects != nil, Partial: c.partial}
 	for _, n := range c.nodes {
 		if !n.member() && !n.answers() {
 			continue
@@ -49,12 +63,18 @@ func (c *cluster) judge() map[string][]verdict.Finding {
 		voter := n.controlPlane && (n.member() || n.known.Removed.IsZero() || c.isVoter(n))
 		seen := verdict.Node{Name: n.Name, ControlPlane: voter, Talos: verdict.AcceptFailures(n.Node, n.vitals.Running), Installed: n.known.InstalledInCluster() || !n.answered.IsZero()}
 		seen.Talos.Reached = n.answers()
+		seen.Held = n.known.Hold != nil
 		if object := n.object(); object != nil {
 			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours && !n.working}
 		}
 		o.Nodes = append(o.Nodes, seen)
 	}
-	c.verdict = verdict.Judge(o)
+	return o
+}
+
+// judge keeps the verdict on the members, and returns its findings by node.
+func (c *cluster) judge() map[string][]verdict.Finding {
+	c.verdict = verdict.Judge(c.buildObservation())
 	byNode := map[string][]verdict.Finding{}
 	for _, f := range c.verdict.Findings {
 		byNode[f.Node] = append(byNode[f.Node], f)
@@ -68,7 +88,8 @@ func (c *cluster) isVoter(n *node) bool {
 
 // precedence has the reasons that findings can give, the most telling first.
 var precedence = []string{
-	reasonIncomplete, reasonEtcd, reasonController, reasonStage, reasonAPIServer, reasonStaticPod, reasonDiagnostic, reasonAPIDown, reasonNotReady, reasonPressure, reasonRetrying,
+	reasonIncomplete, reasonEtcd, reasonController, reasonStage, reasonAPIServer, reasonStaticPod, reasonDiagnostic, reasonAPIDown, reasonNotReady, reasonPressure,
+	reasonNetworkPod, reasonRetrying,
 }
 
 // reasonOf returns "" for a warning.
@@ -84,6 +105,7 @@ func reasonOf(f verdict.Finding) string {
 	return cmp.Or(map[verdict.Code]string{
 		verdict.Failing: reasonController, verdict.Retrying: reasonRetrying, verdict.Diagnostic: reasonDiagnostic, verdict.APIDown: reasonAPIDown,
 		verdict.NotReady: reasonNotReady, verdict.NotRegistered: reasonNotReady, verdict.NodeUnknown: reasonNotReady, verdict.Pressure: reasonPressure,
+		verdict.NetworkPodFailing: reasonNetworkPod,
 	}[f.Code], reasonIncomplete)
 }
 

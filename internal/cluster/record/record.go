@@ -224,6 +224,8 @@ type PendingKey struct {
 	Boot string `json:"boot,omitempty"`
 	// Marks are the fingerprints of the labels and taints that the key has had, separated by spaces.
 	Marks string `json:"marks,omitempty"`
+	// Restarts are the workloads whose pods have not read a changed ConfigMap, separated by spaces.
+	Restarts string `json:"restarts,omitempty"`
 }
 
 // InstallOrder is the last order to run the installer on a host. Image is empty if it has installed nothing.

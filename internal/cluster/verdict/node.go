@@ -16,7 +16,9 @@ type Node struct {
 	ControlPlane bool
 	// Installed means that its machine is known to have had a config of this cluster.
 	Installed bool
-	Talos     talos.Running
+	// Held means that somebody has put it on hold.
+	Held  bool
+	Talos talos.Running
 	// Object is nil if the list of Nodes does not have it.
 	Object *Object
 }

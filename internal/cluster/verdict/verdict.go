@@ -43,6 +43,9 @@ const (
 	Diagnostic    Code = "diagnostic"
 	Cordoned      Code = "cordoned-by-provision"
 
+	NetworkPodFailing  Code = "network-pod-failing"
+	NetworkPodsUnknown Code = "network-pods-unknown"
+
 	EtcdUnreachable Code = "etcd-unreachable"
 	EtcdMembers     Code = "etcd-members"
 	EtcdLearner     Code = "etcd-learner"
@@ -79,6 +82,9 @@ var meanings = map[Code]struct {
 	Retrying:      {Unknown, "wait: a controller retries within 90 seconds"},
 	Diagnostic:    {Unhealthy, "`talosctl get diagnostics --nodes HOST -o yaml` has the details; if its machine config is the cause, fix it and run `provision config apply --cluster NAME`"},
 	Cordoned:      {Healthy, "if no job is changing it, `provision resume --cluster NAME` continues the stopped one, or uncordons it"},
+
+	NetworkPodFailing:  {Unhealthy, "if a change of the machine config is the cause, revert it and run `provision config apply --cluster NAME`, with --no-health if Talos' own check waits for the pod"},
+	NetworkPodsUnknown: {Healthy, "check `kubectl get pods --all-namespaces`"},
 
 	EtcdUnreachable: {Unhealthy, "check `talosctl etcd status` and `talosctl logs etcd` on the control planes"},
 	EtcdMembers:     {Unhealthy, "only the control planes may be members, and all of them must be: check `talosctl etcd members`, and remove other members with `talosctl etcd remove-member`"},
@@ -126,6 +132,7 @@ type Observation struct {
 	Time    time.Time
 	Nodes   []Node
 	Etcd    Etcd
+	Network Network
 	// Listed means that the Kubernetes API has listed the Nodes. Otherwise each Talos reports on its own Node.
 	Listed bool
 	// Partial means that the cluster may have control planes that were not observed.
@@ -166,7 +173,7 @@ func Judge(o Observation) Verdict {
 	if !slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.ControlPlane && n.answers() }) {
 		etcd = nil
 	}
-	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.Warnings(), o.rotationFindings())
+	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.networkFindings(), o.Warnings(), o.rotationFindings())
 	for i, f := range v.Findings {
 		if f.Code == Unreachable && o.Etcd.Leader() != "" { // a removal needs the quorum
 			f.Hint += "; " + DeadHint(o.Cluster, f.Node)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/internal/cluster/systempods"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -40,6 +41,11 @@ func (o *Observation) member(name string, change func(*EtcdStatus)) {
 
 func (o *Observation) fail(f talos.Failure) { o.Nodes[3].Talos.Failures = []talos.Failure{f} }
 
+func (o *Observation) crashCNI() *Node {
+	o.Network.Faults = []*systempods.Fault{{Pod: "cni", Node: "n3"}}
+	return &o.Nodes[3]
+}
+
 func (o *Observation) expire(name string, days time.Duration) {
 	o.Nodes[0].Talos.Certificates = []talos.Certificate{{Name: name, NotAfter: o.Time.Add(days * 24 * time.Hour)}}
 }
@@ -62,6 +68,11 @@ func TestI23UnhealthyUnknownAndWarningsAreToldApart(t *testing.T) {
 		"a worker is silent":        {func(o *Observation) { o.Nodes[3].Talos = talos.Running{} }, Unhealthy, "n3 unreachable"},
 		"a Node is NotReady":        {func(o *Observation) { o.Nodes[3].Object.Ready, o.Nodes[3].Talos.Ready = false, false }, Unhealthy, "n3 node-not-ready"},
 		"a Node has pressure":       {func(o *Observation) { o.Nodes[3].Object.Pressure = []string{"DiskPressure"} }, Unhealthy, "n3 node-pressure"},
+		"the CNI crashes":           {func(o *Observation) { o.crashCNI() }, Unhealthy, "n3 network-pod-failing"},
+		"it crashes during a hold":  {func(o *Observation) { o.crashCNI().Held = true }, Healthy, "n3 network-pod-failing"},
+		"it crashes during a turn":  {func(o *Observation) { o.crashCNI().Object.Cordoned = true }, Healthy, "n3 cordoned-by-provision,n3 network-pod-failing"},
+		"its node has gone down":    {func(o *Observation) { o.crashCNI().Talos = talos.Running{} }, Unhealthy, "n3 unreachable"},
+		"pods cannot be read":       {func(o *Observation) { o.Network.Err = errors.New("timeout") }, Healthy, " network-pods-unknown"},
 		"a Node is absent":          {func(o *Observation) { o.Nodes[3].Object = nil }, Unhealthy, "n3 node-not-registered"},
 		"a Node cannot be read":     {func(o *Observation) { o.Listed, o.Nodes[3].Talos.Kubernetes = false, talos.Node{} }, Unknown, "n3 node-unknown"},
 		"only we lack the API":      {func(o *Observation) { o.Listed = false }, Healthy, ""},

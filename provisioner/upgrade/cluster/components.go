@@ -43,6 +43,9 @@ func (u *Upgrade) newRunner(o upgrade.Options) (runner, error) {
 	}
 	if k, reached := o.Kubernetes.(kubernetes.Upgrader); reached {
 		options.API = k.Cluster
+		options.RolledOut = func(ctx context.Context, objects []map[string]any) error {
+			return u.effects.noteRestarts(ctx, k.Cluster, objects)
+		}
 	}
 	if u.kind().Configures {
 		options.MayPrune = u.prunes

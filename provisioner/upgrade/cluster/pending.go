@@ -12,7 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/internal/cluster/pending"
+	"github.com/talos-provision/provision/internal/cluster/systempods"
 	"github.com/talos-provision/provision/internal/config/drift"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -29,9 +31,10 @@ type effects struct {
 	open    map[string][]machineconfig.Pending
 	// coming are the keys of each node that a person must finish with kubectl once they are applied.
 	coming map[string][]machineconfig.Pending
-	// cluster and objects are set for each plan.
-	cluster string
-	objects func() map[string]*machineconfig.NodeObject
+	// cluster, objects and restarted are set for each plan.
+	cluster   string
+	objects   func() map[string]*machineconfig.NodeObject
+	restarted func(systempods.Restart) bool
 }
 
 func newEffects(state *store.Store) *effects {
@@ -55,6 +58,10 @@ func (u *Upgrade) planEffects(ctx context.Context) {
 	u.effects.mu.Lock()
 	defer u.effects.mu.Unlock()
 	u.effects.cluster = u.live.Name
+	u.effects.restarted = pending.CacheRestarted(func(restart systempods.Restart) bool {
+		cluster, err := u.connect(ctx)
+		return err == nil && cluster.HasRestarted(ctx, restart)
+	})
 	u.effects.objects = sync.OnceValue(func() map[string]*machineconfig.NodeObject {
 		cluster, err := u.connect(ctx)
 		if err != nil {
@@ -74,7 +81,7 @@ func (e *effects) node(host string, found drift.Node) pending.Node {
 	defer e.mu.Unlock()
 	objects := e.objects
 	return pending.Node{
-		Running: e.running[host], Active: found.Active, Cluster: e.cluster, Drift: found.Drift,
+		Running: e.running[host], Active: found.Active, Cluster: e.cluster, Drift: found.Drift, Restarted: e.restarted,
 		Object: func(name string) *machineconfig.NodeObject { return objects()[name] },
 	}
 }
@@ -131,6 +138,27 @@ func (e *effects) manifests(change func(*pending.Ledger, machineconfig.Effect, .
 		}
 		return change(ledger, machineconfig.EffectManifests, installations...)
 	}
+}
+
+// noteRestarts keeps the keys of the manifests pending while pods have not read their ConfigMaps.
+func (e *effects) noteRestarts(ctx context.Context, cluster *kubernetes.Cluster, objects []map[string]any) error {
+	ledger, err := e.ledger()
+	if err != nil {
+		return err
+	}
+	due, err := cluster.FindRestarts(ctx, objects)
+	if err != nil {
+		return err
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	var controlPlanes []string
+	for _, r := range e.running {
+		if r.Role == upgrade.ControlPlane {
+			controlPlanes = append(controlPlanes, pending.Installation(r))
+		}
+	}
+	return ledger.AwaitRestarts(due, controlPlanes...)
 }
 
 func pathsWith(effect machineconfig.Effect, keys []machineconfig.Key) (paths []string) {

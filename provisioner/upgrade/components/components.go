@@ -9,6 +9,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
@@ -52,6 +53,8 @@ type Options struct {
 	// Applied when all manifests are rolled out. Each may be nil.
 	MayPrune          func() bool
 	Applying, Applied func() error
+	// RolledOut gets the objects of the manifests right before Applied. It may be nil.
+	RolledOut func(ctx context.Context, objects []map[string]any) error
 }
 
 // Runner upgrades Kubernetes in one cluster.
@@ -63,6 +66,8 @@ type Runner struct {
 	syncer ManifestSyncer
 	// rehearsal limits what a change of configs deletes. It is nil in an upgrade.
 	rehearsal *kubernetes.Rehearsal
+	// lacksProxy is whether the manifests that were last synced have Flannel without kube-proxy.
+	lacksProxy atomic.Bool
 	// proven has each taskKind that a node has passed.
 	proven sync.Map
 }

@@ -68,6 +68,11 @@ func (r *ConfigRunner) Run(ctx context.Context) (upgrade.Result, error) {
 	if left := r.step.rehearsal.Left; len(left) > 0 {
 		f := upgrade.Find(upgrade.CodeManifest, "", "these objects are kept, although they are no longer in the Talos manifests: %s", strings.Join(left, ", "))
 		f.Hint = "delete them with kubectl; on Talos 1.13 and later, `provision config apply --cluster " + result.Cluster + " --manifests prune` does so"
+		if r.step.lacksProxy.Load() {
+			warning := r.step.warnOfMissingProxy()
+			f.Text += "; " + warning.Text
+			f.Hint = warning.Hint
+		}
 		result.Findings = append(result.Findings, f)
 	}
 	return result, err

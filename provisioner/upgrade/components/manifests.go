@@ -33,6 +33,7 @@ func (r *Runner) syncManifests(ctx context.Context, host string, dryRun bool) (l
 	if err != nil {
 		return nil, err
 	}
+	r.lacksProxy.Store(missing == nil && hasFlannelWithoutProxy(objects))
 	tell := func(line string) { lines = append(lines, line) }
 	o := kubernetes.SyncOptions{DryRun: dryRun, NoPrune: r.o.Manifests == ManifestsApply || r.o.MayPrune != nil && !r.o.MayPrune(), Partial: missing != nil, Rehearsal: r.rehearsal}
 	if o.Partial {
@@ -100,6 +101,9 @@ func (r *Runner) rehearse(ctx context.Context, host string) []upgrade.Finding {
 		lines = append(lines, "cannot determine which other objects will change: "+err.Error())
 	}
 	found := make([]upgrade.Finding, 0, len(lines))
+	if r.lacksProxy.Load() {
+		found = append(found, r.warnOfMissingProxy())
+	}
 	for _, line := range lines {
 		found = append(found, upgrade.Find(upgrade.CodeManifest, "", "%s", line))
 	}

@@ -39,8 +39,14 @@ func (c change) Verify(ctx context.Context, w *upgrade.Work) error {
 		return err
 	}
 	return n.retry(ctx, verdict, func(ctx context.Context) error {
-		if _, missing, err := c.r.manifests(ctx, n.record.Host); err != nil || missing != nil { // what is missing stays pending
+		objects, missing, err := c.r.manifests(ctx, n.record.Host)
+		if err != nil || missing != nil { // what is missing stays pending
 			return err
+		}
+		if c.r.o.RolledOut != nil {
+			if err := c.r.o.RolledOut(ctx, objects); err != nil {
+				return err
+			}
 		}
 		return c.r.o.Applied()
 	})
