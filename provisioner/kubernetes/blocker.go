@@ -23,7 +23,7 @@ type Blocker struct {
 	Budget string
 	// Why is the reason for people.
 	Why string
-	// Never means that waiting does not help, because a person must change something.
+	// Never means that healthier pods do not help: a person or an operator must change something.
 	Never bool
 }
 
@@ -44,7 +44,7 @@ func (c *Cluster) DrainChecks(ctx context.Context, o DrainOptions) (map[string][
 
 // blockers returns the blockers of one node, or of all nodes if it is empty.
 func (c *Cluster) blockers(ctx context.Context, node string, o DrainOptions) (map[string][]Blocker, error) {
-	s, err := c.snapshot(ctx, node)
+	s, err := c.snapshotWithBudgets(ctx, node)
 	if err != nil {
 		return nil, err
 	}
@@ -159,9 +159,6 @@ func (s *snapshot) guarded(pod *corev1.Pod, b Blocker) (Blocker, bool) {
 	}
 	b.Never = status.DesiredHealthy >= status.ExpectedPods
 	b.Why = fmt.Sprintf("PodDisruptionBudget %s allows no disruption: %d of %d pods are healthy, %d required", b.Budget, status.CurrentHealthy, status.ExpectedPods, status.DesiredHealthy)
-	if b.Never {
-		b.Why += ", so none can ever be evicted: run more replicas or change the budget"
-	}
 	return b, true
 }
 

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -28,6 +29,7 @@ type Cluster struct {
 	client   *http.Client      // of requests, for the headers of an answer
 	endpoint string
 	timeout  time.Duration // for a request, and for a change of a node with all its attempts
+	evicting *sync.Map     // a lock for each workload
 }
 
 // Connect makes a Cluster from a kubeconfig. It sends nothing yet. The timeout is for each request, and
@@ -52,7 +54,7 @@ func connect(kubeconfig []byte, timeout time.Duration, adjust func(*rest.Config)
 	if err != nil {
 		return nil, fmt.Errorf("read the kubeconfig: %w", ErrKubeconfig)
 	}
-	return &Cluster{requests: requests, objects: dynamic.New(requests), client: cmp.Or(requests.Client, http.DefaultClient), endpoint: config.Host, timeout: timeout}, nil
+	return &Cluster{requests: requests, objects: dynamic.New(requests), client: cmp.Or(requests.Client, http.DefaultClient), endpoint: config.Host, timeout: timeout, evicting: new(sync.Map)}, nil
 }
 
 // Endpoint returns the URL of the API, such as https://10.0.0.10:6443.

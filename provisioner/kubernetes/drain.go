@@ -41,48 +41,89 @@ const (
 )
 
 // Drain evicts the pods of a node and waits until they are gone. If a PodDisruptionBudget forbids an
-// eviction, Drain tries again until the timeout (siderolabs/talos#9882). The node should be cordoned
-// before. If pods are left, the error is a *DrainError.
+// eviction, Drain tries again until the timeout (siderolabs/talos#9882). The last Ready pod of a workload
+// stays until the others are replaced, if they can run elsewhere. The node should be cordoned before. If
+// pods are left, the error is a *DrainError.
 func (c *Cluster) Drain(ctx context.Context, node string, o DrainOptions) error {
-	o.Timeout, o.Retry = cmp.Or(o.Timeout, defaultDrain), cmp.Or(o.Retry, defaultRetry)
-	limited, cancel := context.WithTimeout(ctx, o.Timeout)
+	d := &drain{cluster: c, node: node, DrainOptions: o}
+	return d.run(ctx)
+}
+
+// drain is one call of Drain.
+type drain struct {
+	DrainOptions
+	cluster *Cluster
+	node    string
+	// takesLastPod means that no workload can make the drain fail.
+	takesLastPod bool
+
+	log *progress
+	// began is by our clock, and cordoned by that of the cluster.
+	began, cordoned time.Time
+	all             []*eviction
+}
+
+func (d *drain) run(ctx context.Context) error {
+	d.Timeout = cmp.Or(d.Timeout, defaultDrain)
+	d.Retry = cmp.Or(d.Retry, defaultRetry)
+	limited, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
-	log := &progress{tell: o.Progress}
-	for again := false; ; again = true { // a pod may have been bound to the node just before its cordon
-		s, err := c.snapshot(limited, node)
+	d.log = &progress{tell: d.Progress}
+	d.began = time.Now()
+	d.cordoned = d.cluster.readCordonTime(limited, d.node)
+	for _, again := range []bool{false, true} { // a pod may have been bound to the node just before its cordon
+		s, err := d.cluster.snapshot(limited, d.node)
 		if err != nil {
-			return fmt.Errorf("drain the node %s: %w", node, err)
+			return fmt.Errorf("drain the node %s: %w", d.node, err)
 		}
-		leaving, refused := s.leaving(o, again)
-		if len(refused) > 0 {
-			return &DrainError{Node: node, Pods: refused, Err: errRefused}
+		leaving := s.leaving()
+		if again {
+			leaving = d.omitReturned(leaving)
 		}
-		if len(leaving) == 0 {
-			return nil
+		if refused := findRefusals(leaving, d.DrainOptions); len(refused) > 0 {
+			return &DrainError{Node: d.node, Pods: refused, Err: errRefused}
 		}
-		if err := c.evictAll(limited, leaving, o, log); err != nil {
-			return c.explain(ctx, node, o, err)
+		if err := d.evictByWorkload(limited, leaving); err != nil {
+			return d.explain(ctx, err)
 		}
 	}
+	return nil
 }
 
 // errRefused means that Drain has evicted no pod.
 var errRefused = errors.New("pods would be lost")
 
-// leaving returns the pods to evict, and those because of which the drain is refused. A pod that
-// tolerates the cordon is evicted only once, because it may always come back at once.
-func (s *snapshot) leaving(o DrainOptions, again bool) (leaving []*corev1.Pod, refused []Blocker) {
+// leaving returns the pods to evict.
+func (s *snapshot) leaving() (leaving []*corev1.Pod) {
 	for i := range s.pods {
-		pod := &s.pods[i]
-		if s.stays(pod) || again && toleratesCordon(pod) {
-			continue
+		if pod := &s.pods[i]; !s.stays(pod) {
+			leaving = append(leaving, pod)
 		}
+	}
+	return leaving
+}
+
+// findRefusals returns the pods because of which a drain does not begin.
+func findRefusals(leaving []*corev1.Pod, o DrainOptions) (refused []Blocker) {
+	for _, pod := range leaving {
 		if why := refusal(pod, o); why != "" {
 			refused = append(refused, Blocker{Pod: nameOf(pod), Node: pod.Spec.NodeName, Why: why, Never: true})
 		}
+	}
+	return refused
+}
+
+// omitReturned leaves out the pods that would come back after every eviction, such as those with a nodeName.
+func (d *drain) omitReturned(arrived []*corev1.Pod) (leaving []*corev1.Pod) {
+	for _, pod := range arrived {
+		isReplacement := slices.ContainsFunc(d.all, func(e *eviction) bool { return workloadOf(e.pod) == workloadOf(pod) })
+		if isReplacement || toleratesCordon(pod) {
+			d.log.add("leaving pod %s, which came to the node in spite of the cordon", nameOf(pod))
+			continue
+		}
 		leaving = append(leaving, pod)
 	}
-	return leaving, refused
+	return leaving
 }
 
 // toleratesCordon reports whether the pod may start on a cordoned node.
@@ -125,7 +166,7 @@ func (e *DrainError) Error() string {
 	if len(e.Pods) == 0 {
 		return fmt.Sprintf("drain the node %s: %v", e.Node, e.Err)
 	}
-	return fmt.Sprintf("drain the node %s: pods left: %s; make room for them or fix what blocks their eviction, and retry", e.Node, joinFirst(e.Pods, "; "))
+	return fmt.Sprintf("drain the node %s: pods left: %s", e.Node, joinFirst(e.Pods, "; "))
 }
 
 // joinFirst joins up to maxNamed items, and counts the others.
@@ -144,24 +185,20 @@ func joinFirst[T any](items []T, separator string) string {
 func (e *DrainError) Unwrap() error { return e.Err }
 
 // explain returns the error of a failed drain, with the pods that are still on the node.
-func (c *Cluster) explain(ctx context.Context, node string, o DrainOptions, cause error) error {
+func (d *drain) explain(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
-		return fmt.Errorf("drain the node %s: interrupted: %w", node, context.Cause(ctx))
+		return fmt.Errorf("drain the node %s: interrupted: %w", d.node, context.Cause(ctx))
 	}
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
-	s, err := c.snapshot(ctx, node)
+	s, err := d.cluster.snapshotWithBudgets(ctx, d.node)
 	if err != nil {
-		return fmt.Errorf("drain the node %s: %w (%w)", node, cause, err)
+		return fmt.Errorf("drain the node %s: %w (%w)", d.node, cause, err)
 	}
-	failed := &DrainError{Node: node, Err: cause}
-	for i := range s.pods {
-		if pod := &s.pods[i]; !s.stays(pod) {
-			blocker, blocked := s.blocker(pod, o)
-			if !blocked {
-				blocker = Blocker{Pod: nameOf(pod), Node: node, Why: "timed out waiting for it to terminate"}
-			}
-			failed.Pods = append(failed.Pods, blocker)
+	failed := &DrainError{Node: d.node, Err: cause}
+	for _, pod := range s.leaving() {
+		if i := slices.IndexFunc(d.all, func(e *eviction) bool { return e.pod.UID == pod.UID }); i >= 0 {
+			failed.Pods = append(failed.Pods, d.all[i].explain(s, pod))
 		}
 	}
 	return failed

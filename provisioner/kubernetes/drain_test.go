@@ -84,7 +84,7 @@ var drainScenarios = []scenario{
 		err := l.cluster.Drain(t.Context(), node, quick())
 		want := []kubernetes.Blocker{{
 			Pod: "drain-kept/db-0", Node: node, Budget: "drain-kept/db", Never: true,
-			Why: "PodDisruptionBudget drain-kept/db allows no disruption: 3 of 3 pods are healthy, 3 required, so none can ever be evicted: run more replicas or change the budget",
+			Why: "PodDisruptionBudget drain-kept/db allows no disruption: 3 of 3 pods are healthy, 3 required",
 		}}
 		var failed *kubernetes.DrainError
 		if !errors.As(err, &failed) || cmp.Diff(want, failed.Pods) != "" || !strings.Contains(err.Error(), "drain-kept/db-0 (PodDisruptionBudget drain-kept/db") {

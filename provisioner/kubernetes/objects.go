@@ -31,6 +31,7 @@ var (
 	serviceAccounts   = kind[corev1.ServiceAccount](corev1.SchemeGroupVersion.WithResource("serviceaccounts"))
 	configMaps        = kind[corev1.ConfigMap](corev1.SchemeGroupVersion.WithResource("configmaps"))
 	volumeClaims      = kind[corev1.PersistentVolumeClaim](corev1.SchemeGroupVersion.WithResource("persistentvolumeclaims"))
+	persistentVolumes = kind[corev1.PersistentVolume](corev1.SchemeGroupVersion.WithResource("persistentvolumes"))
 	daemonSets        = kind[appsv1.DaemonSet](appsv1.SchemeGroupVersion.WithResource("daemonsets"))
 	budgets           = kind[policyv1.PodDisruptionBudget](policyv1.SchemeGroupVersion.WithResource("poddisruptionbudgets"))
 	jobs              = kind[batchv1.Job](batchv1.SchemeGroupVersion.WithResource("jobs"))
@@ -55,17 +56,21 @@ func (k kind[T]) list(ctx context.Context, c *Cluster, selector string) ([]T, er
 
 func (k kind[T]) listIn(ctx context.Context, c *Cluster, namespace string, options metav1.ListOptions) ([]T, error) {
 	var all []T
-	err := eachPage(ctx, k.in(c, namespace), options, func(page []unstructured.Unstructured) error {
+	err := k.each(ctx, c, namespace, options, func(object *T) { all = append(all, *object) })
+	return all, err
+}
+
+func (k kind[T]) each(ctx context.Context, c *Cluster, namespace string, options metav1.ListOptions, visit func(*T)) error {
+	return eachPage(ctx, k.in(c, namespace), options, func(page []unstructured.Unstructured) error {
 		for i := range page {
 			object, err := k.typed(&page[i], nil)
 			if err != nil {
 				return err
 			}
-			all = append(all, *object)
+			visit(object)
 		}
 		return nil
 	})
-	return all, err
 }
 
 // pageSize is the largest number of objects in one answer.

@@ -18,20 +18,39 @@ type snapshot struct {
 	daemonSets map[string]bool
 }
 
-// snapshot reads the pods of a node, or of all nodes if it is empty.
-func (c *Cluster) snapshot(ctx context.Context, node string) (*snapshot, error) {
-	s := &snapshot{now: time.Now(), daemonSets: map[string]bool{}}
+// listPodsOn reads the pods of a node, or of all nodes if it is empty.
+func (c *Cluster) listPodsOn(ctx context.Context, node string) ([]corev1.Pod, error) {
 	var selector string
 	if node != "" {
 		selector = fields.OneTermEqualSelector("spec.nodeName", node).String()
 	}
-	var err error
-	if s.pods, err = pods.list(ctx, c, selector); err != nil {
+	found, err := pods.list(ctx, c, selector)
+	if err != nil {
 		return nil, c.publicFailure(ctx, "list the pods", err)
 	}
-	if s.budgets, err = budgets.list(ctx, c, ""); err != nil {
+	return found, nil
+}
+
+// snapshotWithBudgets is for explanations. An eviction needs no budgets, because the API server checks them.
+func (c *Cluster) snapshotWithBudgets(ctx context.Context, node string) (*snapshot, error) {
+	s, err := c.snapshot(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	s.budgets, err = budgets.list(ctx, c, "")
+	if err != nil {
 		return nil, c.publicFailure(ctx, "list the PodDisruptionBudgets", err)
 	}
+	return s, nil
+}
+
+// snapshot has the pods of listPodsOn, and no budgets.
+func (c *Cluster) snapshot(ctx context.Context, node string) (*snapshot, error) {
+	found, err := c.listPodsOn(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	s := &snapshot{now: time.Now(), pods: found, daemonSets: map[string]bool{}}
 	sets, err := daemonSets.list(ctx, c, "")
 	if err != nil {
 		return nil, c.publicFailure(ctx, "list the DaemonSets", err)

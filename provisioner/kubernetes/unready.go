@@ -23,17 +23,28 @@ func (c *Cluster) explainUnready(ctx context.Context, pod *corev1.Pod) string {
 		}
 	}
 	reason := unreadyReason(pod)
-	for _, container := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		end := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
-		// A container that a reboot has ended has the reason Unknown.
-		if !container.Ready && container.State.Running == nil && end != nil && end.ExitCode != 0 && end.Reason != "Unknown" {
-			return fmt.Sprintf("%s: container %s exited with code %d (%s)", reason, container.Name, end.ExitCode, end.Reason)
-		}
+	if container, end := findCrashedContainer(pod); end != nil {
+		return fmt.Sprintf("%s: container %s exited with code %d (%s)", reason, container, end.ExitCode, end.Reason)
 	}
 	if warning := c.readLastWarning(ctx, pod.Namespace, pod.UID); warning != "" {
 		return reason + ": " + warning
 	}
 	return reason
+}
+
+// findCrashedContainer returns a container that has exited with an error, and does not run again yet.
+func findCrashedContainer(pod *corev1.Pod) (name string, end *corev1.ContainerStateTerminated) {
+	for _, container := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		end := container.State.Terminated
+		if waiting := container.State.Waiting; waiting != nil && waiting.Reason == "CrashLoopBackOff" {
+			end = container.LastTerminationState.Terminated
+		}
+		// A container that a reboot has ended has the reason Unknown.
+		if end != nil && end.ExitCode != 0 && end.Reason != "Unknown" {
+			return container.Name, end
+		}
+	}
+	return "", nil
 }
 
 // readLastWarning returns the newest Warning event of an object, or "".

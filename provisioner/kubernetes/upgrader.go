@@ -90,10 +90,14 @@ func (u Upgrader) ProbeKubelet(ctx context.Context, node string) error {
 
 // Drain implements upgrade.Kubernetes.
 func (u Upgrader) Drain(ctx context.Context, node string, timeout time.Duration, progress func(string)) error {
+	return u.Cluster.Drain(ctx, node, u.drainOptions(timeout, progress))
+}
+
+func (u Upgrader) drainOptions(timeout time.Duration, progress func(string)) DrainOptions {
 	o := u.Options
-	// Zero would mean the default timeout.
-	o.Timeout, o.Progress = max(timeout, time.Nanosecond), progress
-	return u.Cluster.Drain(ctx, node, o)
+	o.Timeout = max(timeout, time.Nanosecond) // zero would mean the default
+	o.Progress = progress
+	return o
 }
 
 // Attached implements upgrade.Kubernetes.

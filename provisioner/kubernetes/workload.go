@@ -6,83 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
 // errDegraded means that a workload lacks a Ready pod.
 var errDegraded = errors.New("find the cause with `kubectl describe`, fix it, and retry")
-
-// workload is the controller of pods.
-type workload struct {
-	kind            schema.GroupVersionKind
-	namespace, name string
-}
-
-func (w workload) String() string { return "the " + w.kind.Kind + " " + w.namespace + "/" + w.name }
-
-// workloadOf returns the zero value for a pod without a controller. The ReplicaSets of a Deployment are one workload.
-func workloadOf(pod *corev1.Pod) workload {
-	owner := metav1.GetControllerOf(pod)
-	if owner == nil {
-		return workload{}
-	}
-	w := workload{kind: schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind), namespace: pod.Namespace, name: owner.Name}
-	if name, found := strings.CutSuffix(w.name, "-"+pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey]); found && w.kind.Kind == "ReplicaSet" {
-		w.kind.Kind, w.name = "Deployment", name
-	}
-	return w
-}
-
-// replicas are the pods of a workload that are neither finished nor terminating.
-type replicas struct {
-	pods []corev1.Pod
-	// desired is the number that the controller wants, or -1 if it does not say.
-	desired int
-}
-
-func (c *Cluster) replicasOf(ctx context.Context, w workload, kinds resources) (replicas, error) {
-	found := replicas{desired: -1}
-	var owner *unstructured.Unstructured
-	resource, _, err := kinds.of(ctx, w.kind)
-	if err == nil {
-		owner, err = c.objects.Resource(resource).Namespace(w.namespace).Get(ctx, w.name, metav1.GetOptions{})
-	}
-	var selector map[string]string
-	switch {
-	case err == nil:
-		selector, _, _ = unstructured.NestedStringMap(owner.Object, "spec", "selector", "matchLabels")
-		for _, path := range [][]string{{"spec", "replicas"}, {"status", "desiredNumberScheduled"}} {
-			if n, has, _ := unstructured.NestedInt64(owner.Object, path...); has {
-				found.desired = int(n)
-			}
-		}
-	case !apierrors.IsNotFound(err):
-		return found, c.publicFailure(ctx, "read it", err)
-	}
-	if w.kind.Group != appsv1.GroupName && w.kind.Group != corev1.GroupName {
-		// In a custom resource, these fields may be about other pods.
-		selector, found.desired = nil, -1
-	}
-	all, err := pods.listIn(ctx, c, w.namespace, metav1.ListOptions{LabelSelector: labels.Set(selector).String()})
-	if err != nil {
-		return found, c.publicFailure(ctx, "list its pods", err)
-	}
-	found.pods = slices.DeleteFunc(all, func(pod corev1.Pod) bool {
-		return workloadOf(&pod) != w || pod.DeletionTimestamp != nil || finished(&pod)
-	})
-	return found, nil
-}
 
 // workloadRestart is the restart of one workload.
 type workloadRestart struct {
@@ -148,7 +81,7 @@ func (wr *workloadRestart) advance(ctx context.Context) (done bool, obstacle err
 	if wr.want < 0 {
 		// Pods that are new or missing count too. They may replace one that an earlier call has evicted, and each retry
 		// would take another pod away.
-		wr.want = short.ready + len(short.starting) + max(now.desired-len(now.pods), 0)
+		wr.want = short.ready + len(short.starting) + now.missing()
 	}
 	if short.want = wr.want; now.desired >= 0 {
 		short.want = min(wr.want, now.desired) // it may have been scaled down

@@ -1,0 +1,107 @@
+// Package workloads lets rollouts and reinstallations wait until the applications of a node are as available as before its
+// change (I27). Package kubernetes counts the pods.
+package workloads
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+)
+
+// SkipAnnotation with the value "true" on a workload accepts that it has fewer Ready pods.
+const SkipAnnotation = "provision.talos/skip-wait"
+
+// ErrForbidden means that the kubeconfig may drain nodes, but may not read the owners of their pods.
+var ErrForbidden = errors.New("the kubeconfig has no permission to read the node's workloads")
+
+// API is the part of a Kubernetes client that knows the workloads of a node.
+type API interface {
+	// Record counts the Ready pods before a change. If the node keeps its pods, only its own are counted.
+	Record(ctx context.Context, node string, keepsPods bool) (Baseline, error)
+	// Compare counts them again. After a reboot, it does not believe the statuses from the previous boot.
+	Compare(ctx context.Context, before Baseline, rebooted bool) (Comparison, error)
+	// FindDowntime reads all pods of the cluster, and names the workloads that suffer when these nodes go down in turn.
+	FindDowntime(ctx context.Context, nodes []string) (Downtime, error)
+	// FindUnevictable returns the pods for which the drain of a node would be refused.
+	FindUnevictable(ctx context.Context, node string) ([]string, error)
+	// DrainRegardless is a drain that in the end also evicts a last Ready pod whose replacements do not start.
+	DrainRegardless(ctx context.Context, node string, timeout time.Duration, progress func(string)) error
+}
+
+// Source is a Kubernetes client with an API. The released interfaces of such clients cannot get further methods.
+type Source interface{ Workloads() API }
+
+// Of returns the API of a Kubernetes client, or nil if it has none.
+func Of(client any) API {
+	if source, has := client.(Source); has {
+		return source.Workloads()
+	}
+	return nil
+}
+
+// Ref names the controller of pods.
+type Ref struct {
+	APIVersion string `json:"apiVersion"`
+	Kind       string `json:"kind"`
+	Namespace  string `json:"namespace"`
+	Name       string `json:"name"`
+}
+
+func (r Ref) String() string { return r.Kind + " " + r.Namespace + "/" + r.Name }
+
+// SkipCommand returns the command that sets SkipAnnotation.
+func (r Ref) SkipCommand() string {
+	return "kubectl annotate --overwrite " + r.arguments() + " " + SkipAnnotation + "=true"
+}
+
+// arguments include the group, because several operators have a kind such as Cluster.
+func (r Ref) arguments() string {
+	resource := strings.ToLower(r.Kind)
+	if group, _, has := strings.Cut(r.APIVersion, "/"); has {
+		resource += "." + group
+	}
+	return "--namespace " + r.Namespace + " " + resource + "/" + r.Name
+}
+
+// Baseline has the workloads with a Ready pod on a node before its change. It is stored, so that it survives a kill.
+type Baseline struct {
+	// Node is the name of the Node object, and Taken the time by the API server's clock.
+	Node      string    `json:"node"`
+	Taken     time.Time `json:"taken"`
+	KeepsPods bool      `json:"keepsPods,omitempty"`
+	Workloads []Count   `json:"workloads,omitempty"`
+	// Containers has a container ID of each Ready pod on the node.
+	Containers []string `json:"containers,omitempty"`
+}
+
+// Count is one workload of a Baseline.
+type Count struct {
+	Ref
+	// OnNode is the number of its Ready pods on the node.
+	OnNode int `json:"onNode"`
+	// Ready and Desired are about the whole cluster. They are not read for a DaemonSet, or if the node keeps its pods.
+	Ready      int   `json:"ready,omitempty"`
+	Desired    int   `json:"desired,omitempty"`
+	Generation int64 `json:"generation,omitempty"`
+}
+
+// Downtime names the workloads that a rollout cannot keep available.
+type Downtime struct {
+	// Single have one Ready pod, Pinned can only run on one node, and Degraded are StatefulSets that would lose their majority.
+	Single, Pinned, Degraded []Ref
+}
+
+// Describe returns at most three sentences, however many workloads there are.
+func (d Downtime) Describe() []string {
+	var texts []string
+	describe := func(refs []Ref, what string) {
+		if len(refs) > 0 {
+			texts = append(texts, what+": "+joinFirst(refs, mostNamed, ", "))
+		}
+	}
+	describe(d.Pinned, "workloads that are tied to one node are down until it is back")
+	describe(d.Single, "workloads with one Ready pod are down each time it is evicted")
+	describe(d.Degraded, "StatefulSets that already lack a Ready pod will lose their majority")
+	return texts
+}
