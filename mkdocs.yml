@@ -79,6 +79,7 @@ nav:
 - Change:
   - configs.md
   - upgrades.md
+  - workloads.md
   - storage.md
   - nodes.md
   - secrets.md

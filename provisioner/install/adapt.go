@@ -23,6 +23,7 @@ type wholeAdmin struct {
 	linkLister
 	memberLister
 	puller
+	redactor
 	selectorReader
 	usageReader
 	volumeLister
@@ -40,6 +41,7 @@ func adaptAdmin(a Admin) wholeAdmin {
 		linkLister:       adapt.Or[linkLister](a, absent{}),
 		memberLister:     adapt.Or[memberLister](a, absent{}),
 		puller:           adapt.Or[puller](a, absent{}),
+		redactor:         adapt.Or[redactor](a, absent{}),
 		selectorReader:   adapt.Or[selectorReader](a, absent{}),
 		usageReader:      adapt.Or[usageReader](a, absent{}),
 		volumeLister:     adapt.Or[volumeLister](a, absent{}),
@@ -86,6 +88,10 @@ type puller interface {
 	Pull(ctx context.Context, host, image string, progress func(string)) error
 }
 
+type redactor interface {
+	Redact(ctx context.Context, host, message string) (string, error)
+}
+
 type kubeconfigSource interface {
 	Kubeconfig(ctx context.Context, host string) ([]byte, error)
 }
@@ -129,6 +135,7 @@ func (absent) VIPs(context.Context, string) ([]talos.VIP, error)              { 
 func (absent) ResignVIPs(context.Context, string) error                       { return errors.ErrUnsupported }
 func (absent) EtcdEmpty(context.Context, string) (bool, error)                { return false, errors.ErrUnsupported }
 func (absent) Pull(context.Context, string, string, func(string)) error       { return talos.ErrNotSupported }
+func (absent) Redact(context.Context, string, string) (string, error)         { return "", errNoTalosAccess }
 func (absent) Kubeconfig(context.Context, string) ([]byte, error)             { return nil, errNoTalosAccess }
 func (absent) Components(context.Context, string) (map[talos.Component]talos.ComponentSpec, error) {
 	return nil, nil

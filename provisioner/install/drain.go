@@ -54,7 +54,13 @@ func (n *node) survey(ctx context.Context, m *observation.Machine) (g reinstall.
 	if err != nil {
 		return g, nil, s, err
 	}
-	return g, cluster, standings[0], nil
+	s = standings[0]
+	if s.Node == "" {
+		return g, cluster, s, nil
+	}
+	short, err := workloadGuard{n}.findShortages(ctx, g, cluster)
+	s.Findings = append(s.Findings, short...)
+	return g, cluster, s, err
 }
 
 // drain cordons and drains the node, after the preflight of its wipe has passed (I12).
@@ -74,7 +80,8 @@ func (n *node) drain(ctx context.Context, m *observation.Machine) error {
 		return err
 	}
 	t := g.Timeouts
-	err = n.evict(ctx, guard.Node{API: cluster, Name: standing.Node, Patience: t.Gate, Call: t.Call, Poll: t.Poll}, cmp.Or(n.run.drainTimeout, t.Drain))
+	object := guard.Node{API: cluster, Name: standing.Node, Patience: t.Gate, Call: t.Call, Poll: t.Poll, IgnoresWorkloads: g.NoWorkloadWait}
+	err = n.evict(ctx, object, cmp.Or(n.run.drainTimeout, t.Drain))
 	if n.guards.drained = err == nil; err == nil || lifecycle.IsStoreError(err) {
 		return err
 	}
@@ -83,11 +90,14 @@ func (n *node) drain(ctx context.Context, m *observation.Machine) error {
 	}
 	return &Failure{
 		Cause: CauseGuard, Hold: true, Err: fmt.Errorf("it was not wiped: %w", err),
-		Hint: "check the PodDisruptionBudgets and volumes of its pods and retry; --drain-timeout gives them more time, and " + noDrainHint,
+		Hint: "a PodDisruptionBudget may be protecting data, so wait until the named pods can move, and retry; --drain-timeout gives them more time",
 	}
 }
 
 func (n *node) evict(ctx context.Context, object guard.Node, timeout time.Duration) error {
+	if err := (workloadGuard{n}).recordBaseline(ctx, object); err != nil {
+		return err
+	}
 	cordon := record.Cordon{Site: n.run.Site, Object: object.Name, Node: n.Name}
 	err := stateFailure(n.c.registry().Update(n.Cluster, func(c *record.Cluster) { c.Cordons = append(withoutCordon(c.Cordons, cordon), cordon) }))
 	if err != nil {

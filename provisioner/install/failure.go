@@ -60,6 +60,7 @@ const (
 	CauseInUse             Cause = "may be in use"                 // the machine is on, unreachable and unknown. Either the run is automatic, or the canary did not come up in maintenance mode. It was not touched
 	CauseVolumes           Cause = "volumes"                       // a wipe would destroy a user volume, or a new installation would reuse an old system volume. For the latter, name the node with `--reinstall`
 	CauseInstaller         Cause = "installer image"               // the node was to be reinstalled, and cannot pull its installer
+	CauseWorkloads         Cause = "workload not ready"            // the node is reinstalled and Ready, but a workload that had a Ready pod there has fewer than before
 	CauseGuard             Cause = "cluster guard"                 // a node in service was not reinstalled, because of a maintenance window, the cluster's health, a check, a hook, its drain or `maxUnavailable`
 	CauseBusy              Cause = "busy"                          // another job is working on the cluster. Only a plan has this cause, because no run starts
 	CauseInternal          Cause = "internal"                      // provision has a bug
@@ -115,6 +116,7 @@ var hints = map[Cause]string{
 	CauseVolumes:           "back up the volumes, and pass them to --wipe-volumes",
 	CauseInstaller:         "fix talosVersion, the schematic or the installer image of the machine config, or the node's route to the registry; the node keeps running",
 	CauseBusy:              "wait for it to finish, or stop it with `provision stop`",
+	CauseWorkloads:         "once the workload is fixed or accepted, reinstall the remaining nodes, but not this one again",
 	CauseGuard:             "fix the problem above, and pass the node to --reinstall again; it keeps running",
 	CauseInternal:          "this is a bug: please report it with the log",
 }

@@ -8,9 +8,11 @@ import (
 
 	"github.com/talos-provision/provision/internal/jobs/reinstall"
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // judgeGuards names the guards in the plan, and holds the working nodes that one of them refuses.
@@ -97,10 +99,24 @@ func surveyPlanned(ctx context.Context, g reinstall.Guards, approved approval.Pl
 		return nil, err
 	}
 	standings, err := cluster.Survey(ctx, asked...)
+	noteDowntime(ctx, cluster, standings)
 	for i, s := range standings {
 		byName[asked[i].Node.Name] = s
 	}
 	return byName, err
+}
+
+// noteDowntime gives the notes about all nodes to the first one, so that the plan has them once.
+func noteDowntime(ctx context.Context, cluster reinstall.Cluster, standings []reinstall.Standing) {
+	var drained []string
+	for _, s := range standings {
+		if s.Node != "" {
+			drained = append(drained, s.Node)
+		}
+	}
+	for _, text := range guard.DescribeDowntime(ctx, cluster, drained) {
+		standings[0].Findings = append(standings[0].Findings, upgrade.Find(upgrade.CodeDowntime, "", "%s", text))
+	}
 }
 
 func describeGuards(g reinstall.Guards, v verdict, node string) string {

@@ -237,12 +237,17 @@ func withTurn(h handler) handler {
 // leaveGuards uncordons the node, ends its hooks, and then lets the next node go.
 func (n *node) leaveGuards(ctx context.Context) {
 	if n.guards.works {
-		n.uncordon(ctx)
-		if err := n.c.endHooks(ctx, n.run, n.Name); err != nil {
-			n.c.opts.Log.Warn("a hook failed after the node, and will be retried at the end of the run", "node", n.ID(), "error", err)
-		}
+		returnToService(ctx, n)
 	}
 	n.run.away.leave(n, n.down() && !n.done())
+}
+
+// returnToService uncordons a node and ends its hooks. A second call finds nothing left to do.
+func returnToService(ctx context.Context, n *node) {
+	n.uncordon(ctx)
+	if err := n.c.endHooks(ctx, n.run, n.Name); err != nil {
+		n.c.opts.Log.Warn("a hook failed after the node, and will be retried at the end of the run", "node", n.ID(), "error", err)
+	}
 }
 
 // notePlannedWork is called for each node before a run begins.

@@ -15,7 +15,7 @@ func handlers() map[State]handler {
 		Booting:     awaitMaintenance,
 		Maintenance: configure,
 		Configured:  awaitInstall,
-		Installed:   awaitReady,
+		Installed:   thenAwaitWorkloads(awaitReady),
 	}
 }
 

@@ -44,7 +44,11 @@ func (a *away) leave(n *node, lost bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if i := slices.Index(a.nodes, n); i >= 0 {
-		if a.nodes = slices.Delete(a.nodes, i, i+1); lost {
+		a.nodes = slices.Delete(a.nodes, i, i+1)
+		switch {
+		case Cause(n.snapshot().Cause) == CauseWorkloads:
+			a.lost = append(a.lost, "a workload of "+n.Name)
+		case lost:
 			a.lost = append(a.lost, n.Name)
 		}
 	}
@@ -52,9 +56,13 @@ func (a *away) leave(n *node, lost bool) {
 
 // othersThan reports whether the run has switched off another node that may still come back.
 func (a *away) othersThan(n *node) bool {
+	return a.has(func(other *node) bool { return other != n && touched(other.snapshot()) })
+}
+
+func (a *away) has(matches func(*node) bool) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.ContainsFunc(a.nodes, func(other *node) bool { return other != n && touched(other.snapshot()) })
+	return slices.ContainsFunc(a.nodes, matches)
 }
 
 // countsAsAway is false for a control plane whose data may be lost: a new etcd begins only when all of them are wiped.

@@ -10,7 +10,7 @@ import (
 // courses are the state machines of a task. Each state has a handler, except those in which a node ends.
 var courses = map[Disruption]map[State]handler{
 	DisruptionReboot: {
-		Gated:      guarded(ifEvictable(cordon, Cordoned)),
+		Gated:      recordWorkloadsFirst(guarded(ifEvictable(cordon, Cordoned))),
 		Cordoned:   guarded(thenProbe(ifEvictable(drain, Drained))),
 		Drained:    whileHealthy(apply(Upgrading, "ready to reboot")),
 		Upgrading:  whileHealthy(orderReboot),
@@ -19,12 +19,12 @@ var courses = map[Disruption]map[State]handler{
 		Uncordoned: finish,
 	},
 	DisruptionNone: {
-		Gated:     probeFirst(awaitEtcd),
+		Gated:     recordWorkloadsFirst(probeFirst(awaitEtcd)),
 		Upgrading: guarded(apply(Verifying, "waiting for the node to report the change")),
 		Verifying: verifyInPlace,
 	},
 	DisruptionTrial: {
-		Gated:      restarting(awaitEtcd),
+		Gated:      restarting(recordWorkloadsFirst(awaitEtcd)),
 		Upgrading:  restarting(watching(guarded(beginTrial))),
 		Verifying:  restarting(endTrial),
 		Uncordoned: finish,
@@ -130,13 +130,17 @@ func finish(ctx context.Context, n *node) (transition, error) {
 	return n.upgraded(), nil
 }
 
-// awaitFit waits until the cluster is healthy and the user's checks pass, unless a further repair must come first.
+// awaitFit waits until the cluster is healthy, the node's workloads are back and the user's checks pass, unless a
+// further repair must come first.
 func (n *node) awaitFit(ctx context.Context) error {
 	if more, err := n.endRepair(ctx); more || err != nil {
 		return err
 	}
 	return n.awaitUnlessReverted(ctx, func(ctx context.Context) error {
 		if err := n.awaitHealthy(ctx); err != nil {
+			return err
+		}
+		if err := n.requireWorkloads(ctx); err != nil {
 			return err
 		}
 		return n.checkAfter(ctx)
@@ -149,5 +153,8 @@ func (n *node) upgraded() transition {
 	if n.r.o.Software == SoftwareTalos && n.record.Target.Compare(n.record.From) < 0 {
 		message = "downgraded from {from} to {to}"
 	}
-	return transition{State: Upgraded, Message: n.record.fill(message), Change: func(r *Record) { r.Verdict = VerdictUpgraded }}
+	return transition{State: Upgraded, Message: n.record.fill(message), Change: func(r *Record) {
+		r.Verdict = VerdictUpgraded
+		r.Workloads = nil
+	}}
 }

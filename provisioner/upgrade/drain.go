@@ -13,7 +13,10 @@ import (
 // object returns the Node object of the node.
 func (n *node) object() guard.Node {
 	t := n.r.o.Timeouts
-	return guard.Node{API: n.r.o.Kubernetes, Name: n.record.KubernetesName, Patience: t.Gate, Call: t.Call, Poll: t.Poll}
+	return guard.Node{
+		API: n.r.o.Kubernetes, Name: n.record.KubernetesName, Patience: t.Gate, Call: t.Call, Poll: t.Poll,
+		IgnoresWorkloads: n.r.o.NoWorkloadWait || n.record.Repair, // I24
+	}
 }
 
 // cordon prevents new pods on the node.

@@ -17,9 +17,10 @@ import (
 
 // gate waits until nothing prevents the next task, and returns the plan with this task. It does not wait for a task that
 // may not begin anyway, so that the steps "after" that are owed run at once.
-func (r *Runner) gate(ctx context.Context) (plan Plan, err error) {
+func (e *rollout) gate(ctx context.Context) (plan Plan, err error) {
+	r := e.Runner
 	found, err := r.await(ctx, func() (found []Finding, wait bool, err error) {
-		if plan, err = r.plan(ctx, ""); err != nil {
+		if plan, err = e.planNext(ctx); err != nil {
 			return nil, false, err
 		}
 		if len(plan.tasks) > 0 {

@@ -163,5 +163,10 @@ func (n *node) giveBack(ctx context.Context, objection error) (transition, error
 	if !is || refused.Code != approval.CodeExcluded && !errors.Is(refused, ErrParked) {
 		n.stopped = objection
 	}
+	if n.stopped == nil && n.record.Cordoned {
+		if err := n.awaitEvictedPods(ctx); err != nil {
+			return transition{}, err
+		}
+	}
 	return transition{State: Pending, Message: kinds.GivenBack + objection.Error(), Change: func(r *Record) { r.Cordoned = false }}, nil
 }

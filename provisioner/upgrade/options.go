@@ -64,6 +64,8 @@ type Options struct {
 	NoHealth bool
 	// NoProbePod confirms changes without starting a pod on each node.
 	NoProbePod bool
+	// NoWorkloadWait ends the turn of a node without waiting for its workloads.
+	NoWorkloadWait bool
 	// PowerCycle reboots nodes through their firmware and not by kexec.
 	PowerCycle bool
 	// BMCRescue allows one power cycle by the BMC if a node does not come back.

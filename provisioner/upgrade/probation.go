@@ -120,6 +120,9 @@ func (n *node) lastChecks(ctx context.Context, host string, d diagnosis, deadlin
 	if problem, final = n.brokenProbe(probing, host); problem != "" {
 		return problem, final, nil
 	}
+	if lost := n.findLostWorkloads(ctx, host); lost != "" {
+		return lost, false, nil
+	}
 	problem, final = n.brokenChecks(ctx)
 	return problem, final, nil
 }

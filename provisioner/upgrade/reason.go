@@ -98,6 +98,7 @@ const (
 	CodeCordoned         Code = "cordoned-by-others"         // someone else cordoned the node
 	CodeBudget           Code = "disruption-budget"          // a PodDisruptionBudget currently blocks the eviction of some pods; the message names them. Pods that cannot be evicted, such as those without a controller, hold their node
 	CodeServesAPI        Code = "serves-kubernetes-api"      // provision reaches the Kubernetes API at this node
+	CodeDowntime         Code = "downtime"                   // these workloads have one Ready pod, are tied to one node, or are StatefulSets that will lose their majority
 	CodeSingleNode       Code = "single-node"                // the node is the only control plane
 	CodeCanaryUnknown    Code = "canary-unknown"             // a canary is not a node of the cluster, or would be skipped
 	CodeCanaryHeld       Code = "canary-held"                // a canary has pods that cannot be evicted
@@ -228,8 +229,9 @@ var reasons = map[Code]reason{
 	CodeNodeDoubled:      {ScopeNote, "delete the old Node object with `kubectl delete node`; a changed hostname leaves one behind (siderolabs/talos#10760)"},
 	CodeNodeForeign:      {ScopeNote, "add it to the inventory to include it in rollouts"},
 	CodeCordoned:         {ScopeNote, "it stays cordoned, because provision only uncordons what it cordoned itself"},
-	CodeBudget:           {ScopeNote, "nothing, if an operator lifts the budget after the cordon; otherwise let it allow a disruption, with more replicas or another minAvailable, or the drain will fail"},
+	CodeBudget:           {ScopeNote, "nothing, if an operator lifts the budget after the cordon; otherwise the drain waits for upgrade.drainTimeout, and fails; the budget may be protecting data, so wait until its application has recovered or has another replica, or add a check to upgrade.checks"},
 	CodeServesAPI:        {ScopeNote, "to reach Kubernetes during its turn, pass a --kubeconfig with an address that several control planes share"},
+	CodeDowntime:         {ScopeNote, "nothing, if they may be down; otherwise give them another Ready replica on another node first"},
 	CodeSingleNode:       {ScopeRun, "use --single-node to accept that etcd and the Kubernetes API are unavailable while it reboots"},
 	CodeCanaryUnknown:    {ScopeRun, "with --canary, name nodes of this cluster that are part of the rollout"},
 	CodeCanaryHeld:       {ScopeRun, "delete these pods, or choose another canary"},

@@ -161,6 +161,7 @@ func (r *Runner) asRepair(m Machine, record *Record) {
 	record.Message = "repair: " + record.Message
 	if last := r.lastRecord(m); last.State != Upgraded && !m.relieves {
 		record.Probes = last.Probes
+		record.Workloads = last.Workloads
 	}
 	switch k := m.Kubernetes; {
 	case m.relieves: // a cordon is a write
@@ -249,7 +250,7 @@ func (e *rollout) resume(ctx context.Context) (repairing bool, err error) {
 
 // repairHint completes the hint of a failure that the new config may have caused.
 func (r Record) repairHint() string {
-	if !r.mayRunConfig() || !slices.Contains([]Verdict{VerdictNotReady, VerdictUnfit, VerdictStranded}, r.Verdict) {
+	if !r.mayRunConfig() || !slices.Contains([]Verdict{VerdictNotReady, VerdictUnfit, VerdictStranded, VerdictWorkloads}, r.Verdict) {
 		return ""
 	}
 	return "; if the new config is the cause, revert or fix it, and `provision config apply --cluster " + r.Cluster + "` repairs the node"

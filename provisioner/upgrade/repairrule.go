@@ -48,7 +48,7 @@ func (r *Runner) replacesUnconfirmed(ctx context.Context, s Survey, m Machine) b
 		return true
 	case !last.isUnconfirmed(m.Running), last.Config != "" && last.Config == m.Drift.Digest:
 		return false
-	case last.Repair, s.ails(m), m.unconverged():
+	case last.Repair, s.ails(m), m.unconverged(), last.failedAfterUncordon():
 		return true
 	case last.Config != "":
 		return last.State == Failed || r.isReverted(ctx, last)

@@ -154,7 +154,7 @@ func (e *rollout) keepFilled(ctx context.Context, refill bool, err error) error 
 // fill begins the tasks for which a place is free. It looks at each guard once, and reports whether one made a task wait.
 // What does not pass by itself is found again when no task runs.
 func (e *rollout) fill(ctx context.Context) (waits bool, err error) {
-	plan, err := e.plan(ctx, "")
+	plan, err := e.planNext(ctx)
 	if err != nil {
 		return false, err
 	}

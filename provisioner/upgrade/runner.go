@@ -33,6 +33,9 @@ type Runner struct {
 	orders     rolloutapi.OrderLog
 	restorer   restorer
 
+	// drains is nil outside of Run.
+	drains *drainChecks
+
 	// shown is the approval of the last result of Plan.
 	shown *approval.Plan
 
@@ -108,6 +111,7 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	plan.Opens, plan.Continues, plan.Owed = r.Opens(), run.ID, run.Begun
 	plan.Findings = append(plan.Findings, r.checkFindings(ctx, plan)...)
 	plan.Findings = append(plan.Findings, r.planProbePod(ctx, plan)...)
+	plan.Findings = append(plan.Findings, r.planDowntime(ctx, plan)...)
 	if kind := run.Software.kind(); other {
 		f := Find(CodeUnfinished, "", "the %s is unfinished (%s)", kinds.Fill(kind.Title, "{cluster}", run.Cluster, "{to}", run.Target.String()), run.ID)
 		plan.Findings = append(plan.Findings, f.in(run.Cluster))

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/jobs/schedule"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -142,6 +143,8 @@ type Record struct {
 	Inherited []string `json:"inherited,omitempty"`
 	// Probes are those that the node passed before its change, and must pass again.
 	Probes []string `json:"probes,omitempty"`
+	// Workloads are those that had a Ready pod on the node before its turn. They stay until they are back.
+	Workloads *workloads.Baseline `json:"workloads,omitempty"`
 
 	// NetBooted is true if the node has booted the target from the network, and must still install it.
 	NetBooted bool `json:"netBooted,omitempty"`

@@ -106,7 +106,7 @@ func (r *Runner) matchNodeObjects(ctx context.Context, s *Survey) {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
 	var budgets, unevictable map[string][]string
-	budgets, unevictable, s.KubernetesErr = CheckDrains(ctx, r.o.Kubernetes)
+	budgets, unevictable, s.KubernetesErr = r.drains.read(ctx, r.o.Kubernetes)
 	matches := []func(Machine, KubernetesNode) bool{
 		func(m Machine, k KubernetesNode) bool { return m.Running.Kubernetes.Name == k.Name },
 		func(m Machine, k KubernetesNode) bool { return slices.Contains(k.Addresses, m.Host) },

@@ -41,6 +41,7 @@ const (
 	VerdictConfig         Verdict = "config not applied"    // a machine config could not be confirmed or staged, or does not run after the reboot
 	VerdictWipe           Verdict = "wipe failed"           // `provision wipe` could not wipe a disk, or Talos still finds something on it
 	VerdictDefrag         Verdict = "defrag failed"         // an etcd member could not be defragmented, or NOSPACE could not be disarmed
+	VerdictWorkloads      Verdict = "workload not ready"    // the node is healthy with its change, but a workload that had a Ready pod there has fewer than before; the message names the pod
 	VerdictUnfit          Verdict = "cluster unfit"         // etcd or Kubernetes did not become healthy within the timeout, before or after the node's change
 )
 
@@ -69,7 +70,7 @@ var remedies = map[Verdict]remedy{
 	VerdictWrongCluster:   {"another machine has taken its address, or someone reinstalled it with other secrets; " + resumeHint + " checks again", Verifying},
 	VerdictOtherMachine:   {"another machine has taken its address: check DHCP and the inventory; " + resumeHint + " checks again", Verifying},
 	VerdictCordon:         {"check the Kubernetes API; " + resumeHint + " retries", ""},
-	VerdictDrain:          {"the named pods were not evicted before the timeout, or the named volumes were not detached: check the PodDisruptionBudgets of the pods, or the CSI driver and `kubectl get volumeattachments`; " + resumeHint + " drains again", ""},
+	VerdictDrain:          {"fix what keeps the named pods; a PodDisruptionBudget may be protecting data, so wait until its application has recovered, raise upgrade.drainTimeout, or add a check to upgrade.checks; for a volume, check `kubectl get volumeattachments`; " + resumeHint + " drains again", ""},
 	VerdictUncordon:       {"the change is complete, but it is still cordoned; " + resumeHint + " uncordons it", ""},
 	VerdictNetBoot:        {"its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; " + resumeHint + " boots it from the network again", Drained},
 	VerdictComponent:      {"check `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; " + resumeHint + " retries", ""},
@@ -81,6 +82,7 @@ var remedies = map[Verdict]remedy{
 	VerdictConfig:         {"check `provision config diff` and `talosctl logs machined` of the node; " + resumeHint + " retries", ""},
 	VerdictWipe:           {"when that is fixed, run `provision wipe` again", ""},
 	VerdictDefrag:         {"check `talosctl etcd status` and `talosctl logs etcd` of the node, and run `provision cluster defrag NAME` again", ""},
+	VerdictWorkloads:      {"once the workload is fixed or accepted, " + resumeHint + " continues without rebooting this node again", ""},
 	VerdictUnfit:          {"make the cluster healthy first; " + resumeHint + " checks again", ""},
 }
 

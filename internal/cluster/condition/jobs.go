@@ -122,7 +122,8 @@ func (f Facts) findBadCommits(n web.UpgradeNode) string {
 	if started == nil || started.Run != u.ID || !rollout.Of(u.Software).Configures || u.Withdrawn || f.Rotation != nil {
 		return ""
 	}
-	if !slices.Contains([]upgrade.Verdict{upgrade.VerdictUndone, upgrade.VerdictNotReady, upgrade.VerdictManifests}, upgrade.Verdict(n.Message)) {
+	blamesConfig := []upgrade.Verdict{upgrade.VerdictUndone, upgrade.VerdictNotReady, upgrade.VerdictManifests, upgrade.VerdictWorkloads}
+	if !slices.Contains(blamesConfig, upgrade.Verdict(n.Message)) {
 		return ""
 	}
 	return started.Commits

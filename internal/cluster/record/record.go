@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/safety/approval"
 )
 
@@ -41,6 +42,8 @@ type Cluster struct {
 	Stale []StaleMember `json:"stale,omitempty"`
 	// Cordons are those that reinstallations may have set (I8).
 	Cordons []Cordon `json:"cordons,omitempty"`
+	// Drained are the nodes of reinstallations whose workloads are not known to be back (I27).
+	Drained []DrainedNode `json:"drained,omitempty"`
 	// RolledBack has the digest of the config that a node has rolled back, by node name.
 	RolledBack map[string]string `json:"rolledBack,omitempty"`
 	// Started is the request of the newest rollout, with which `provision resume` continues it.
@@ -207,6 +210,14 @@ type Cordon struct {
 	Site   string `json:"site,omitempty"`
 	Object string `json:"object"`
 	Node   string `json:"node"`
+}
+
+// DrainedNode has the workloads that a node carried before its reinstallation.
+type DrainedNode struct {
+	Site   string             `json:"site,omitempty"`
+	Node   string             `json:"node"`
+	At     time.Time          `json:"at"`
+	Before workloads.Baseline `json:"before"`
 }
 
 // PendingKey is a config key that a rollout has sent to an installation, and that may have had no effect yet (I21).

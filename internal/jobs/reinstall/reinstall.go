@@ -31,6 +31,8 @@ type Guards struct {
 	Granted  []approval.Risk
 	Timeouts upgrade.Timeouts
 	Custom   upgrade.Custom
+	// NoWorkloadWait is as in upgrade.Options.
+	NoWorkloadWait bool
 	// Hooks has the hooks that are owed. Calls for one cluster must not overlap.
 	Hooks guard.Ledger
 	// Connect reaches the Kubernetes API. With bare, a drain also evicts pods without a controller.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
@@ -27,6 +28,8 @@ type Node struct {
 	Name string
 	// Patience is how long a cordon or an uncordon is repeated, because the API server may have just restarted.
 	Patience, Call, Poll time.Duration
+	// IgnoresWorkloads means that no workload can make the drain fail, unless it has a budget.
+	IgnoresWorkloads bool
 }
 
 // Cordon prevents new pods on the node. ours is false if somebody else has cordoned it.
@@ -61,14 +64,18 @@ func (n Node) Drain(ctx context.Context, timeout time.Duration, tell func(string
 	if err := tell("draining " + n.Name + Until(time.Now().Add(timeout))); err != nil {
 		return "", err
 	}
+	drain := n.API.Drain
+	if api := workloads.Of(n.API); api != nil && n.IgnoresWorkloads {
+		drain = api.DrainRegardless
+	}
 	counts := map[string]int{}
 	for deadline := time.Now().Add(timeout); ; {
 		var last string
 		var errTell error
-		err := n.API.Drain(ctx, n.Name, time.Until(deadline), func(text string) {
+		err := drain(ctx, n.Name, time.Until(deadline), func(text string) {
 			last = text
 			line(text)
-			if counts[text]++; counts[text] == 2 && errTell == nil { // only a refused eviction is repeated
+			if counts[text]++; counts[text] == 2 && errTell == nil { // only a delayed eviction is repeated
 				errTell = tell("draining " + n.Name + ": " + text + Until(deadline))
 			}
 		})

@@ -28,12 +28,14 @@ type Config struct {
 	InstallTimeout time.Duration `yaml:"installTimeout"`
 	// RebootTimeout is how long a node may take to reboot, including POST.
 	RebootTimeout time.Duration `yaml:"rebootTimeout"`
-	// VerifyTimeout is how long a node may take to become healthy after its change.
+	// VerifyTimeout is how long a node may take to become healthy after its change, and then its workloads to become Ready.
 	VerifyTimeout time.Duration `yaml:"verifyTimeout"`
 	// TryTimeout is the try mode timeout, after which a node rolls back its machine config.
 	TryTimeout time.Duration `yaml:"tryTimeout"`
 	// NoProbePod turns off the pod that a rollout starts on each node before and after its change.
 	NoProbePod bool `yaml:"noProbePod"`
+	// NoWorkloadWait lets the next node begin although a workload has fewer Ready pods than before.
+	NoWorkloadWait bool `yaml:"noWorkloadWait"`
 	// CallTimeout is the timeout for one Talos or Kubernetes API call.
 	CallTimeout time.Duration `yaml:"callTimeout"`
 	// Poll is the interval at which a node is polled.

@@ -31,6 +31,7 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 		Members: u.listMembers, Talos: talosNodes{u}, BMC: nodeBMCs{u}, Store: runStore{u}, Custom: custom, NoProbePod: u.Config.NoProbePod,
 		Holder: u.Holder, RunID: cmp.Or(u.partOf, lifecycle.NewRunID(time.Now())), Publish: u.Publish, Line: u.logLine, Log: u.Log,
 	}
+	o.NoWorkloadWait = u.Config.NoWorkloadWait || u.partOf != "" // a pod cannot come back to a disk that is wiped
 	if u.Request.EvictBarePods {
 		o.Accepted = append(o.Accepted, approval.EvictBarePods)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/jobs/reinstall"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/guard"
@@ -48,7 +49,8 @@ func (u *Upgrade) reinstallGuards(run string) (reinstall.Guards, error) {
 	}
 	g := reinstall.Guards{
 		Windows: o.Windows, Timeouts: o.Timeouts, Custom: o.Custom, Hooks: owedHooks{removalStore{runStore: runStore{u}}, run}, Connect: u.connectForDrains,
-		Granted: slices.DeleteFunc(o.Granted, func(r approval.Risk) bool { return r != approval.EvictBarePods }),
+		NoWorkloadWait: o.NoWorkloadWait,
+		Granted:        slices.DeleteFunc(o.Granted, func(r approval.Risk) bool { return r != approval.EvictBarePods }),
 	}
 	if g.MaxUnavailable, err = lifecycle.ParseShare(cmp.Or(u.Request.MaxUnavailable, u.Config.MaxUnavailable, "1")); err != nil {
 		return g, fmt.Errorf("upgrade.maxUnavailable: %w", err)
@@ -85,6 +87,9 @@ type drainable struct {
 	upgrade.Kubernetes
 	u *Upgrade
 }
+
+// Workloads implements workloads.Source.
+func (d drainable) Workloads() workloads.API { return workloads.Of(d.Kubernetes) }
 
 // Survey finds what a removal finds in the cluster, without the checks for a node that does not come back.
 func (d drainable) Survey(ctx context.Context, machines ...*observation.Machine) ([]reinstall.Standing, error) {
