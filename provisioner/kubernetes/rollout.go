@@ -63,5 +63,5 @@ func (c *Cluster) addPodCause(ctx context.Context, w workload, shortfall error) 
 		}
 	}
 	pod := &unready[0]
-	return fmt.Errorf("%w: the pod %s with the image %s is not ready (%s)", shortfall, pod.Name, pod.Spec.Containers[0].Image, c.explainUnready(ctx, pod))
+	return fmt.Errorf("%w: the pod %s with the image %s is not ready (%s)", shortfall, pod.Name, pod.Spec.Containers[0].Image, unreadyReason(pod))
 }
