@@ -3,5 +3,5 @@
 //
 // This area may import these packages of the module, and those below them:
 //
-//	e2e/ipmisim e2e/needs
+//	e2e/ipmisim e2e/kubeapi e2e/needs
 package testutil

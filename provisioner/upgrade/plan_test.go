@@ -304,6 +304,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 		// Of trials and repairs, in trial_test.go and repair_test.go.
 		upgrade.CodeHoldsVIP: true, upgrade.CodeAPIRestarts: true, upgrade.CodeRepair: true, upgrade.CodeQuorum: true,
 		upgrade.CodePending: true, upgrade.CodeManifestsSkipped: true, upgrade.CodeInstallUnapplied: true,
+		// In workloads_test.go.
+		upgrade.CodeDowntime: true,
 		// In convergence_test.go and etcdspace_test.go.
 		upgrade.CodeNotVerified: true, upgrade.CodeTwoCommits: true, upgrade.CodeEtcdFull: true,
 		// In resume_test.go, compatibility_test.go and the tests of the command.

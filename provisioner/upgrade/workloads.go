@@ -147,8 +147,9 @@ func (r *Runner) planDowntime(ctx context.Context, plan Plan) []Finding {
 			down = append(down, k.Name)
 		}
 	}
-	var found []Finding
-	for _, text := range guard.DescribeDowntime(ctx, r.o.Kubernetes, down) {
+	texts := guard.DescribeDowntime(ctx, r.o.Kubernetes, down)
+	found := make([]Finding, 0, len(texts))
+	for _, text := range texts {
 		found = append(found, Find(CodeDowntime, "", "%s", text))
 	}
 	return found
