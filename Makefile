@@ -167,8 +167,8 @@ bench-boot: ## Measure DHCP beside Kea and dnsmasq, and HTTP beside nginx (root;
 	sh e2e/bench/deps.sh
 	go run ./e2e/bench $(BENCHFLAGS)
 
-bench-cluster: deps ## Upgrade Kubernetes and rotate CAs on real Talos, with talosctl and with provision in turn (root)
-	$(STATIC) E2E=required go test -vet=off -timeout 180m -v -run '^$$' -bench 'KubernetesUpgrade|Rotation' -benchtime 1x $(BENCHFLAGS) ./e2e/cluster
+bench-cluster: deps ## Upgrade Kubernetes, rotate CAs and reboot workers under traffic on real Talos, with talosctl and with provision in turn (root)
+	$(STATIC) E2E=required go test -vet=off -timeout 180m -v -run '^$$' -bench 'KubernetesUpgrade|Rotation|RollingReboot' -benchtime 1x $(BENCHFLAGS) ./e2e/cluster
 
 bench-fleet: ## Measure the time to Ready of emulated fleets, and what a run costs the controller
 	cd provisioner/install && go test -run TestPrintTimeToReady -bench-fleet

@@ -8,6 +8,9 @@
 #   runtime/     runc and the CNI plugins of conda-forge
 #   kubernetes/  a folder for each version, with the control plane and the kubelet of conda-forge
 #   base/        a file tree with this Debian's glibc, busybox and mount, for nodes and images
+#   kube-proxy/  a folder for each version, from conda-forge
+#   coredns/     CoreDNS
+#   images/      a file tree for each image that needs more of this Debian than base/
 #
 # Without an argument, it builds only the product's default version of Talos. The argument "previous" adds
 # the minor version before that. The argument "vm" adds it too, and what a virtual machine needs:
@@ -73,6 +76,9 @@ containerd() { compile "$1" "$2" '' github.com/containerd/containerd/v2/cmd/{con
 # metrics MODULE FOLDER
 metrics() { compile "$1" "$2" '' sigs.k8s.io/metrics-server/cmd/metrics-server; }
 
+# coredns FOLDER
+coredns() { compile coredns "$1" '' .; }
+
 # ensure_built FOLDER FUNCTION MODULE [TAG]
 ensure_built() { ensure "$1" "$(cat "modules/$3/go.mod")" "${@:2}"; }
 
@@ -91,6 +97,21 @@ runtime() { conda "$1" 'bin/runc lib/libseccomp.so.2 lib/cni/bridge lib/cni/host
 
 kubernetes() {
 	conda "$2" 'bin/kubelet bin/kube-apiserver bin/kube-controller-manager bin/kube-scheduler' "kubernetes-server=$1" "kubernetes-node=$1"
+}
+
+kube_proxy() { conda "$2" bin/kube-proxy "kubernetes-node=$1"; }
+
+# The real image of the kubelet is a Debian (Dockerfile of siderolabs/kubelet), so it has dash and getent. kube-proxy calls nft.
+images() {
+	local library
+	install -D /bin/dash "$1/kubelet/usr/bin/sh"
+	install /usr/bin/getent "$1/kubelet/usr/bin/"
+	install -D /usr/sbin/nft "$1/kube-proxy/usr/bin/nft"
+	for library in $(ldd /usr/sbin/nft | grep -oE '\s/(usr/)?lib\S*'); do
+		install -D "$library" "$1/kube-proxy/usr${library#/usr}"
+	done
+	mkdir "$1/kube-proxy/etc"
+	printf '%s\n' 'tcp 6' 'udp 17' 'sctp 132' >"$1/kube-proxy/etc/protocols"
 }
 
 # The kubelet calls mount and umount, and needs the options of util-linux.
@@ -162,10 +183,13 @@ flock 9
 ensure runtime "${RUNTIME[*]}" runtime
 for version in "${KUBERNETES[@]}"; do ensure "kubernetes/v$version" "$version" kubernetes "$version"; done
 ensure base "${RUNTIME[*]} ${KUBERNETES[*]}" base
+for version in "${KUBERNETES[@]}"; do ensure "kube-proxy/v$version" "$version" kube_proxy "$version"; done
+ensure images '' images
 ensure_built "talos/$TALOS" talos talos-1.14 $TALOS
 ensure_built etcd/3.7 etcd talos-1.14
 # containerd 2.3 does not compile with the CRI API that Talos 1.14 requires.
 ensure_built containerd containerd talos-1.13
+ensure coredns "$(cat modules/coredns/{go.mod,main.go})" coredns
 if [ "${1:-}" = previous ] || [ "${1:-}" = vm ]; then
 	ensure_built etcd/3.6 etcd etcd-3.6
 	ensure_built "talos/$PREVIOUS_TALOS" talos talos-1.13 $PREVIOUS_TALOS

@@ -47,6 +47,8 @@ type Lab struct {
 	PodNetwork bool
 
 	t testing.TB
+	// services is true if clusters get the real kube-proxy and CoreDNS.
+	services bool
 	// programs is the folder of deps.sh, and cgroup the group below which each boot gets its own.
 	programs, cgroup string
 
@@ -62,7 +64,17 @@ type Lab struct {
 // Run runs test in a new lab, and removes all that the lab has made, also if the test is killed.
 func Run(t testing.TB, limit time.Duration, test func(*Lab)) {
 	t.Helper()
-	run(t, TalosVersion, limit, "containerd", "make deps", test)
+	run(t, TalosVersion, limit, "coredns", "make deps", test)
+}
+
+// RunWithServices is Run with a pod network, the real kube-proxy and CoreDNS, and AppImage.
+func RunWithServices(t testing.TB, limit time.Duration, test func(*Lab)) {
+	t.Helper()
+	run(t, TalosVersion, limit, "coredns", "make deps", func(l *Lab) {
+		l.PodNetwork = true
+		l.services = true
+		test(l)
+	}, "app")
 }
 
 // RunVersion is Run with TalosVersion or PreviousTalos.
@@ -71,10 +83,10 @@ func RunVersion(t testing.TB, talos string, limit time.Duration, test func(*Lab)
 	run(t, talos, limit, "talos/"+talos, "make deps-cluster", test)
 }
 
-// run needs the folders of deps.sh up to the last one, which the command provides.
-func run(t testing.TB, talos string, limit time.Duration, last, command string, test func(*Lab)) {
+// run needs the folders of deps.sh up to the last one, which the command provides. own are further programs of this folder.
+func run(t testing.TB, talos string, limit time.Duration, last, command string, test func(*Lab), own ...string) {
 	t.Helper()
-	lab.RunFor(t, limit, func(files string) { prepare(t, files, last, command) }, func(inner *lab.Lab) {
+	lab.RunFor(t, limit, func(files string) { prepare(t, files, last, command, own) }, func(inner *lab.Lab) {
 		l := &Lab{Lab: inner, Talos: talos, t: t, programs: inner.Files + "/programs", cgroup: inner.Files + "/cgroup"}
 		l.Shell(fmt.Sprintf("install %[1]s/talosctl %[1]s/kubectl %s", l.Files, lab.Bin))
 		debug.SetGCPercent(20) // the heap is mostly the registry's layers
@@ -86,7 +98,7 @@ func run(t testing.TB, talos string, limit time.Duration, last, command string, 
 }
 
 // prepare links what the lab needs of the real host into files.
-func prepare(t testing.TB, files, last, command string) {
+func prepare(t testing.TB, files, last, command string, own []string) {
 	t.Helper()
 	needs.Program(t, "nft")
 	cache, _ := os.UserCacheDir() // without one, the programs are missing
@@ -103,10 +115,18 @@ func prepare(t testing.TB, files, last, command string) {
 		}
 	}
 	lab.LinkReadersPrograms(t, files)
-	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", files, "github.com/talos-provision/provision/e2e/internal/taloslab/guest")
+	buildProgram(t, files, "guest")
+	for _, name := range own {
+		buildProgram(t, files, name)
+	}
+}
+
+func buildProgram(t testing.TB, files, name string) {
+	t.Helper()
+	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", files, "github.com/talos-provision/provision/e2e/internal/taloslab/"+name)
 	build.Env = append(build.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building the first process of the nodes: %v\n%s", err, out)
+		t.Fatalf("building the program %s: %v\n%s", name, err, out)
 	}
 }
 

@@ -84,6 +84,7 @@ func routePods() error {
 	pods := &net.IPNet{IP: net.IPv4(10, 244, 0, 0), Mask: net.CIDRMask(16, 32)}
 	return errors.Join(
 		netlink.RouteAdd(&netlink.Route{LinkIndex: nic.Attrs().Index, Dst: pods, Scope: netlink.SCOPE_LINK}),
+		os.WriteFile("/proc/sys/net/ipv4/neigh/"+NIC+"/proxy_delay", []byte("0"), 0o600), // the default delays an answer by up to 0.8 s
 		os.WriteFile("/proc/sys/net/ipv4/conf/"+NIC+"/proxy_arp", []byte("1"), 0o600))
 }
 

@@ -28,6 +28,9 @@ const CNIManifest = "http://" + registryAddress + "/cni.yaml"
 // WorkloadImage runs until it is stopped.
 const WorkloadImage = "registry.k8s.io/pause:3.10.1"
 
+// AppImage has the program in the folder app.
+const AppImage = "registry.example/app:1"
+
 const idle = "trap exit TERM; sleep 2147483647 & wait"
 
 // imageSource writes an image's own layer, which lies on the base layer. It has /usr/local/bin/NAME.
@@ -41,10 +44,23 @@ func (l *Lab) writeProgram(layer *layerWriter, name, tag string) error {
 		return layer.copyFile(file, filepath.Join(l.programs, "etcd", minorOf(strings.TrimPrefix(tag, "v")), "server"))
 	case name == "metrics-server":
 		return layer.copyFile(file, filepath.Join(l.programs, "metrics", name))
-	case name == "pause", name == "kube-proxy" && err == nil: // the lab has no Services
+	case name == "app":
+		return layer.copyFile(file, filepath.Join(l.Files, name))
+	case name == "coredns":
+		return layer.copyFile(file, filepath.Join(l.programs, "coredns", name))
+	case name == "kubelet":
+		return errors.Join(l.writeTools(layer, name), layer.copyFile(file, filepath.Join(l.programs, "kubernetes", tag, name)))
+	case name == "kube-proxy" && l.services:
+		return errors.Join(l.writeTools(layer, name), layer.copyFile(file, filepath.Join(l.programs, "kube-proxy", tag, name)))
+	case name == "pause", name == "kube-proxy" && err == nil:
 		return layer.addFile(file, []byte("#!/bin/sh\n"+idle+"\n"))
 	}
 	return layer.copyFile(file, filepath.Join(l.programs, "kubernetes", tag, name))
+}
+
+// writeTools adds what an image has besides its program.
+func (l *Lab) writeTools(layer *layerWriter, image string) error {
+	return layer.AddFS(os.DirFS(filepath.Join(l.programs, "images", image)))
 }
 
 // registry mirrors every registry. It makes an image at its first pull, and goes by the last part of its name.

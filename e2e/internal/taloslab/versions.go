@@ -37,7 +37,7 @@ func minorOf(version string) string {
 type Patches struct {
 	// Container and VM are for a node of that kind, in either role.
 	Container, VM string
-	// ControlPlane is for a control plane of either kind.
+	// ControlPlane is for a control plane of either kind, in a lab without Services.
 	ControlPlane string
 	// CNI is for a control plane, unless the test installs a CNI.
 	CNI string

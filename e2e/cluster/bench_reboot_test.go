@@ -1,0 +1,76 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/talos-provision/provision/e2e/internal/taloslab"
+)
+
+// BenchmarkRollingReboot reboots three workers under traffic with each tool, first without disruption budgets and then with them.
+func BenchmarkRollingReboot(b *testing.B) {
+	taloslab.RunWithServices(b, time.Hour, func(l *taloslab.Lab) {
+		c := startThreeWorkers(l)
+		tools := []struct {
+			name   string
+			reboot func()
+		}{
+			{"kubectl drain loop", func() { rebootInALoop(l, c) }},
+			{"provision reboot", func() { enter(l, rebootWorkers) }},
+		}
+		for _, budgets := range []bool{false, true} {
+			for _, tool := range tools {
+				traffic := c.StartTraffic(slowStart)
+				name := tool.name
+				if budgets {
+					traffic.AddBudgets()
+					name += ", with budgets"
+				}
+				b.Logf("%s: %s", name, measureReboot(traffic, tool.reboot))
+			}
+		}
+		b.ReportMetric(0, "ns/op")
+	})
+}
+
+// measureReboot counts until the applications are back, because an outage may outlast the command.
+func measureReboot(traffic *taloslab.Traffic, reboot func()) string {
+	var took time.Duration
+	seen := traffic.Measure(func() {
+		start := time.Now()
+		reboot()
+		took = time.Since(start)
+		traffic.AwaitReady()
+	})
+	failed := func(service string) string {
+		return fmt.Sprintf("%d of %d", seen[service].Failed, seen[service].Requests)
+	}
+	return fmt.Sprintf("%.0f s; StatefulSet without a majority %.0f s; failed requests: Deployment %s, StatefulSet %s, DNS %s; DaemonSet %s",
+		took.Seconds(), seen[taloslab.StatefulSet].NoMajority.Seconds(),
+		failed(taloslab.Deployment), failed(taloslab.StatefulSet), failed(taloslab.DNS), failed(taloslab.DaemonSet))
+}
+
+// rebootInALoop uncordons each worker when it is Ready in its new boot.
+func rebootInALoop(l *taloslab.Lab, c *taloslab.Cluster) {
+	client := l.Kubernetes(c.Kubeconfig)
+	for _, n := range c.Nodes[c.ControlPlanes:] {
+		oldBoot := c.Kubectl("get node " + n.Name + " -o 'jsonpath={.status.nodeInfo.bootID}'")
+		c.Kubectl("drain --ignore-daemonsets " + n.Name)
+		c.Type("talosctl reboot --wait=false -n "+n.Address.String(), time.Minute)
+		l.Await(taloslab.StartTimeout, func(ctx context.Context) error {
+			var node corev1.Node
+			if err := client.Get().Resource("nodes").Name(n.Name).Do(ctx).Into(&node); err != nil {
+				return err
+			}
+			if node.Status.NodeInfo.BootID == oldBoot || !taloslab.NodeReady(node) {
+				return fmt.Errorf("%s is not Ready in a new boot", n.Name)
+			}
+			return nil
+		})
+		c.Kubectl("uncordon " + n.Name)
+	}
+}

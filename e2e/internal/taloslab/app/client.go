@@ -1,0 +1,78 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	interval = 500 * time.Millisecond
+	// timeout is long, so that a busy host does not look like an outage.
+	timeout = 3 * time.Second
+)
+
+// requestAll takes the address of a Service from the environment, so that an outage of DNS only counts as that.
+func requestAll(ctx context.Context, services []string) error {
+	results, err := os.OpenFile("/data/requests", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	var running sync.WaitGroup
+	for _, service := range services {
+		url := "http://" + os.Getenv(strings.ToUpper(service)+"_SERVICE_HOST")
+		get := func(ctx context.Context) error { return getPage(ctx, url) }
+		running.Go(func() { repeatRequest(ctx, results, service, get) })
+	}
+	repeatRequest(ctx, results, "kube-dns", lookUpService)
+	running.Wait()
+	return results.Close()
+}
+
+// repeatRequest writes "SERVICE ok" or "SERVICE TIME ERROR" for each request. It begins with the first success, because after
+// a boot, the client may start before its own node's kube-proxy.
+func repeatRequest(ctx context.Context, results io.Writer, service string, request func(context.Context) error) {
+	var reached atomic.Bool
+	var running sync.WaitGroup
+	for sleep(ctx, interval) {
+		counts := reached.Load()
+		running.Go(func() {
+			limited, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			err := request(limited)
+			switch {
+			case err == nil:
+				reached.Store(true)
+				_, _ = fmt.Fprintln(results, service, "ok")
+			case counts && ctx.Err() == nil:
+				_, _ = fmt.Fprintln(results, service, time.Now().Format(time.TimeOnly), err)
+			}
+		})
+	}
+	running.Wait()
+}
+
+func getPage(ctx context.Context, url string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	request.Close = true // only a new connection is balanced anew
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
+}
+
+func lookUpService(ctx context.Context) error {
+	_, err := new(net.Resolver).LookupIP(ctx, "ip4", "kubernetes.default.svc.cluster.local.")
+	return err
+}
