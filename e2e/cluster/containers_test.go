@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
 )
 
 // The sysctl is of the network, so it is the node's own, and the kernel really takes it.
@@ -36,7 +37,10 @@ func TestAClusterOfContainersIsAdoptedAndGetsAConfigChange(t *testing.T) {
 
 		l.WriteFile("configs/try/worker/50-sysctl.yaml", sysctlPatch)
 		enter(l, "sudo provision config apply --cluster try && provision config diff --cluster try")
-		enter(l, "! provision events | grep 'not verified'")
+		const noDNS = "not verified: it cannot look up a Service before the change: " + string(podprobe.ErrNoDNS)
+		if unverified := shell(l, "provision events | grep -o 'not verified.*'"); unverified != noDNS {
+			t.Errorf("in a lab without DNS, all but the lookup must be verified: %s", unverified)
+		}
 		awaitNoProbePod(l, c)
 		if hasSysctl(c, controlPlane) || !hasSysctl(c, worker) {
 			t.Error("only the worker must have the sysctl")

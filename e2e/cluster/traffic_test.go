@@ -5,12 +5,15 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
 )
 
 const (
 	// slowStart is how long an application takes to become Ready.
 	slowStart     = 30 * time.Second
 	rebootWorkers = "sudo provision reboot --cluster prod --node 'node-[02-04]' --yes"
+	// wrongClusterDNS is the address of k3s. Running pods keep the right one, and stay Ready.
+	wrongClusterDNS = "apiVersion: v1alpha1\nkind: KubeletConfig\nclusterDNS: [10.43.0.10]\n"
 )
 
 func startThreeWorkers(l *taloslab.Lab) *taloslab.Cluster {
@@ -26,6 +29,8 @@ func TestI27ARolloutKeepsApplicationsUpAndStopsAtTheFirstNodeThatBreaksOne(t *te
 		c := startThreeWorkers(l)
 		traffic := c.StartTraffic(slowStart)
 		wantRebootWithoutOutage(t, l, c, traffic)
+		enter(l, "! provision events | grep 'not verified'")
+		wantRollback(t, l, c.Nodes[1], wrongClusterDNS, podprobe.ErrLookupFailed.Error())
 		wantStopAtBrokenApplication(t, l, c, traffic)
 	})
 }

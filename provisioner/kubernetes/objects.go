@@ -8,6 +8,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -28,6 +29,7 @@ var (
 	events            = kind[corev1.Event](corev1.SchemeGroupVersion.WithResource("events"))
 	namespaces        = kind[corev1.Namespace](corev1.SchemeGroupVersion.WithResource("namespaces"))
 	secrets           = kind[corev1.Secret](corev1.SchemeGroupVersion.WithResource("secrets"))
+	endpointSlices    = kind[discoveryv1.EndpointSlice](discoveryv1.SchemeGroupVersion.WithResource("endpointslices"))
 	serviceAccounts   = kind[corev1.ServiceAccount](corev1.SchemeGroupVersion.WithResource("serviceaccounts"))
 	configMaps        = kind[corev1.ConfigMap](corev1.SchemeGroupVersion.WithResource("configmaps"))
 	volumeClaims      = kind[corev1.PersistentVolumeClaim](corev1.SchemeGroupVersion.WithResource("persistentvolumeclaims"))

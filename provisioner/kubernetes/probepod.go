@@ -30,7 +30,15 @@ const (
 func (u Upgrader) RunProbePod(ctx context.Context, p podprobe.Pod) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
-	c, object := u.Cluster, newProbeJob(p)
+	c := u.Cluster
+	var noLookup error
+	if p.LookupImage != "" {
+		noLookup = c.checkDNSEndpoints(ctx)
+	}
+	if noLookup != nil {
+		p.LookupImage = ""
+	}
+	object := newProbeJob(p)
 	// The Job controller would only report a refused pod in an event, and keep trying.
 	if err := c.admitProbe(ctx, object); err != nil || p.DryRun {
 		return describeCreation(err)
@@ -43,11 +51,14 @@ func (u Upgrader) RunProbePod(ctx context.Context, p podprobe.Pod) error {
 	if _, err := jobs.create(ctx, c, probeNamespace, object); err != nil {
 		return describeCreation(err)
 	}
-	name, err := c.awaitProbePod(ctx, object.Name, p.Poll)
-	if err != nil || !p.Connect {
+	pod, err := c.awaitProbePod(ctx, object.Name, p.Poll)
+	if err != nil {
 		return err
 	}
-	return c.connectToPod(ctx, name)
+	if p.Connect {
+		err = c.connectToPod(ctx, pod.Name)
+	}
+	return errors.Join(err, noLookup, readLookup(pod))
 }
 
 // connectToPod sends traffic through the pod network. The pause container has no open port, so a refusal is its answer.
@@ -85,7 +96,7 @@ func newProbePodSpec(p podprobe.Pod) corev1.PodSpec {
 	onNode := corev1.NodeSelectorTerm{
 		MatchFields: []corev1.NodeSelectorRequirement{{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpIn, Values: []string{p.Node}}},
 	}
-	return corev1.PodSpec{
+	spec := corev1.PodSpec{
 		Affinity: &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{
 			RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{onNode}},
 		}},
@@ -103,6 +114,10 @@ func newProbePodSpec(p podprobe.Pod) corev1.PodSpec {
 			},
 		}},
 	}
+	if p.LookupImage != "" {
+		addLookup(&spec, p.LookupImage)
+	}
+	return spec
 }
 
 // admitProbe creates a Job and its pod as a dry run.
@@ -126,7 +141,7 @@ func describeCreation(err error) error {
 }
 
 // awaitProbePod returns at the first failure, because a new pod tries again sooner than the kubelet's backoff.
-func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Duration) (name string, _ error) {
+func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Duration) (running *corev1.Pod, _ error) {
 	last := &podprobe.Error{Problem: "the controller manager has not created the probe pod"}
 	err := wait.PollUntilContextCancel(ctx, poll, true, func(ctx context.Context) (bool, error) {
 		found, err := pods.listIn(ctx, c, probeNamespace, metav1.ListOptions{LabelSelector: batchv1.JobNameLabel + "=" + job})
@@ -138,8 +153,9 @@ func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Durat
 		}
 		pod := &found[0]
 		if pod.Status.Phase == corev1.PodRunning {
-			name = pod.Name
-			return true, nil
+			running = pod
+			last = &podprobe.Error{Problem: "the probe pod has not finished its lookups"}
+			return !isLookingUp(pod), nil
 		}
 		if last = c.describeProbePod(ctx, pod); last.Message != "" {
 			return false, last
@@ -147,9 +163,9 @@ func (c *Cluster) awaitProbePod(ctx context.Context, job string, poll time.Durat
 		return false, nil
 	})
 	if err != nil {
-		return "", last
+		return nil, last
 	}
-	return name, nil
+	return running, nil
 }
 
 // describeProbePod has a Message if Kubernetes has reported a failure.
@@ -168,7 +184,7 @@ func (c *Cluster) describeProbePod(ctx context.Context, pod *corev1.Pod) *podpro
 		if waiting := container.State.Waiting; waiting != nil {
 			message = cmp.Or(message, waiting.Message)
 		}
-		if end := container.State.Terminated; end != nil {
+		if end := container.State.Terminated; end != nil && container.Name != lookupContainer {
 			message = cmp.Or(message, end.Message, fmt.Sprintf("%s with exit code %d", end.Reason, end.ExitCode))
 		}
 	}

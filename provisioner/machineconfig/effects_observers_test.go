@@ -18,7 +18,7 @@ func TestAKeyHasTheObserversOfAllRowsThatItSets(t *testing.T) {
 			machineconfig.ObserveResolver: {"machine.network.nameservers"}, machineconfig.ObserveAddresses: {"machine.network.interfaces"},
 		},
 		"KubeNodeConfig labels: {a: b}, annotations: {a: b}":         {machineconfig.ObserveNodeObject: {"KubeNodeConfig"}, machineconfig.NotVerified: {"KubeNodeConfig"}},
-		"machine: kubelet: {clusterDNS: [192.0.2.10]}":               {machineconfig.ObserveKubelet: {"machine.kubelet.clusterDNS"}, machineconfig.NotVerified: {"machine.kubelet.clusterDNS"}},
+		"machine: kubelet: {clusterDNS: [192.0.2.10]}":               {machineconfig.ObserveKubelet: {"machine.kubelet.clusterDNS"}},
 		"RegistryMirrorConfig name: a":                               {machineconfig.ObservePull: {"RegistryMirrorConfig[a]"}},
 		"FutureConfig a: b":                                          {machineconfig.ObserveBoot: {"FutureConfig"}},
 		"cluster: scheduler: {env: {a: b}}, proxy: {disabled: true}": {},

@@ -164,8 +164,8 @@ var kubernetesRules = []rule{
 	},
 	{
 		keys: clusterDNSKeys,
-		when: otherValue(clusterDNS), effect: EffectPods, observer: ObserveKubelet, unverified: true,
-		source: "k8s/kubelet_spec.go", note: "The kubelet restarts, but running pods keep their `resolv.conf`. No probe asks the new address.",
+		when: otherValue(clusterDNS), effect: EffectPods, observer: ObserveKubelet,
+		source: "k8s/kubelet_spec.go", note: "The kubelet restarts, but running pods keep their `resolv.conf`. The probe pod asks the new address.",
 	},
 	{
 		keys: seccompDefaultKeys,

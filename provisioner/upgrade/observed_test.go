@@ -28,6 +28,7 @@ type observed struct {
 	quick     bool
 	reports   func(moment, *talos.Running)
 	// fails says whether a probe does: "registry.example", "resolver", "kubelet", "pod", "traffic", "pressure", "eviction", "lease", "mirror" or "manifests".
+	// A lookup fails with "lookup", "lookup image", "DNS Service" or "DNS pods".
 	fails func(probe string, at moment) bool
 }
 
@@ -89,6 +90,10 @@ func (x *observed) Manifests(ctx context.Context, host string) (objects []map[st
 	return objects, x.ask(ctx, "manifests", host)
 }
 
+func (x *observed) Components(_ context.Context, host string) (map[talos.Component]talos.ComponentSpec, error) {
+	return map[talos.Component]talos.ComponentSpec{talos.Kubelet: {Image: "registry.example/kubelet:v1.34.0"}}, x.reachable(host)
+}
+
 type observedKube struct {
 	kube
 	x *observed
@@ -107,10 +112,20 @@ func (k observedKube) RunProbePod(ctx context.Context, p podprobe.Pod) error {
 	if k.has("pod", p.Node) {
 		return &podprobe.Error{Problem: "no sandbox", Message: "pull hunter2"}
 	}
-	if p.Connect && k.has("traffic", p.Node) {
-		return podprobe.ErrUnreachable
+	looksUp := p.LookupImage != ""
+	if looksUp && k.has("lookup image", p.Node) {
+		return &podprobe.Error{Problem: "no image"}
 	}
-	return k.kube.RunProbePod(ctx, p)
+	var failed error
+	if p.Connect && k.has("traffic", p.Node) {
+		failed = podprobe.ErrUnreachable
+	}
+	for fault, err := range map[string]error{"lookup": podprobe.ErrLookupFailed, "DNS Service": podprobe.ErrNoDNS, "DNS pods": podprobe.ErrDNSNotReady} {
+		if looksUp && k.has(fault, p.Node) {
+			failed = errors.Join(failed, err)
+		}
+	}
+	return errors.Join(failed, k.kube.RunProbePod(ctx, p))
 }
 
 func (k observedKube) NodeStatus(ctx context.Context, node string) (podprobe.NodeStatus, error) {

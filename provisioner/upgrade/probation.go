@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -34,43 +35,71 @@ func (n *node) probationLength() time.Duration {
 	return min(usualProbation*limits.Poll, limits.Try/3)
 }
 
+// probation is how far a node in try mode has come.
+type probation struct {
+	// The node must be healthy for needed, counted from since, and before the deadline.
+	needed          time.Duration
+	since, deadline time.Time
+	passed          bool
+	nextLook        time.Time
+}
+
 // probation returns nil when the node has shown that it is healthy, and its cluster and its wave are too. It returns an
 // ErrWithdrawn if the inventory takes back a change that has a problem.
 func (n *node) probation(ctx context.Context, host string) error {
-	needed, deadline := n.probationLength(), n.record.Tried.Add(n.trial.length)
-	passed := false
-	for since, last := time.Now(), "try mode timed out"; ; {
-		d := n.observeTrial(ctx, host)
-		problem, final := cmp.Or(d.crash, d.problem), d.crash != ""
-		served := time.Since(since) >= needed
-		if problem != "" {
-			since, passed = time.Now(), false
-		} else if (served || n.trial.hasEvidence) && !passed && time.Now().Before(deadline) {
-			var err error
-			if problem, final, err = n.lastChecks(ctx, host, d, deadline); err != nil {
-				return err
-			}
-			passed = problem == ""
-			if !served { // an early attempt can only confirm
-				final, n.probes.failingSince = false, time.Time{}
-			}
+	p := &probation{needed: n.probationLength(), deadline: n.record.Tried.Add(n.trial.length), since: time.Now()}
+	for last := "try mode timed out"; ; {
+		problem, final, err := n.checkProbation(ctx, host, p)
+		if err != nil {
+			return err
 		}
 		last = cmp.Or(problem, last) // the timer may have cured it just now
-		late := !time.Now().Before(deadline)
-		switch confirmed, failure := n.wave.report(n.record.Node, passed && !late); {
+		late := !time.Now().Before(p.deadline)
+		switch confirmed, failure := n.wave.report(n.record.Node, p.passed && !late); {
 		case confirmed:
 			return nil
-		case final, !passed && (late || problem != "" && since.Add(needed).After(deadline)), late && n.wave == nil:
+		case final, !p.passed && (late || problem != "" && p.since.Add(p.needed).After(p.deadline)), late && n.wave == nil:
 			return fmt.Errorf("%w: %s", errUnhealthy, last)
 		case failure != nil, late:
 			return cmp.Or(failure, errWave)
 		case problem != "" && n.r.isReverted(ctx, n.record):
 			return fmt.Errorf("cluster %s: %w: %w", n.r.o.Cluster, ErrWithdrawn, rolloutapi.ErrReverted)
 		}
-		if err := n.bide(ctx, problem, deadline); err != nil {
+		if err := n.announceWait(ctx, problem, p.deadline); err != nil {
+			return err
+		}
+		if err := clock.Sleep(ctx, time.Until(p.nextLook)); err != nil {
 			return err
 		}
 	}
+}
+
+// checkProbation looks at the node once, and runs the probes that are due. final is true if waiting would not help.
+func (n *node) checkProbation(ctx context.Context, host string, p *probation) (problem string, final bool, err error) {
+	d := n.observeTrial(ctx, host)
+	p.nextLook = time.Now().Add(n.r.o.Timeouts.Poll) // an early probe does not prolong the probation
+	problem = cmp.Or(d.crash, d.problem)
+	if problem != "" {
+		p.since = time.Now()
+		p.passed = false
+		n.probes.network = networkWatch{}
+		return problem, d.crash != "", nil
+	}
+	if p.passed || !time.Now().Before(p.deadline) {
+		return "", false, nil
+	}
+	served := time.Since(p.since) >= p.needed
+	if served || n.trial.hasEvidence {
+		problem, final, err = n.lastChecks(ctx, host, d, p.deadline)
+		p.passed = problem == ""
+		p.nextLook = time.Now().Add(n.r.o.Timeouts.Poll)
+	}
+	if served || p.passed || err != nil {
+		return problem, final, err
+	}
+	n.probes.failingSince = time.Time{} // an early attempt at the last checks can only confirm
+	loss, final := n.watchPodNetwork(ctx, host)
+	return cmp.Or(loss, problem), final, nil
 }
 
 // observeTrial is one look at the node in Talos and in Kubernetes. An eviction ends the trial at once, because more would follow.

@@ -18,19 +18,63 @@ import (
 // probeWithPod only connects to the pod of a worker. On a control plane, the result would depend on whether its own API
 // server happens to get the request.
 func (n *node) probeWithPod(ctx context.Context, host string) []probeResult {
-	failedBefore := n.probes.hasPassed(probePod) && !n.probes.hasPassed(probeTraffic)
-	connect := n.record.Role == Worker && !failedBefore
-	err := n.startProbePod(ctx, host, connect)
-	if connect && (err == nil || errors.Is(err, podprobe.ErrUnreachable)) {
-		return []probeResult{{probePod, nil}, {probeTraffic, err}}
+	pod := podprobe.Pod{Connect: n.record.Role == Worker && !n.probes.hasWaived(probeTraffic)}
+	var lookup error
+	pod.LookupImage, lookup = n.findLookupImage(ctx, host)
+	err := n.startProbePod(ctx, host, pod)
+	if !hasStarted(err) && lookup == nil && !n.probes.hasPassed(probeLookup) { // admission or a registry may only refuse that image
+		lookup = err
+		pod.LookupImage = ""
+		err = n.startProbePod(ctx, host, pod)
 	}
-	return []probeResult{{probePod, err}}
+	if !hasStarted(err) {
+		return []probeResult{{probePod, err}}
+	}
+	results := []probeResult{{probePod, nil}}
+	switch {
+	case errors.Is(err, podprobe.ErrUnreachable):
+		results = append(results, probeResult{probeTraffic, podprobe.ErrUnreachable})
+	case pod.Connect:
+		results = append(results, probeResult{probeTraffic, nil})
+	}
+	if failed, is := errors.AsType[podprobe.LookupError](err); is {
+		lookup = failed
+	}
+	return append(results, probeResult{probeLookup, lookup})
 }
 
-// startProbePod returns errors.ErrUnsupported if the rollout does without the pod.
-func (n *node) startProbePod(ctx context.Context, host string, connect bool) error {
+// hasStarted reports whether err is the result of a probe pod that has run.
+func hasStarted(err error) bool {
+	return err == nil || errors.Is(err, podprobe.ErrUnreachable) || errors.As(err, new(podprobe.LookupError))
+}
+
+// findLookupImage returns the image that the node's kubelet had at the first probe. Every node can pull it, and it is a Debian
+// with sh and getent (Dockerfile of siderolabs/kubelet). The sandbox image has no program that resolves a name.
+func (n *node) findLookupImage(ctx context.Context, host string) (string, error) {
 	p := n.probes
-	if p.object == "" || n.r.o.NoProbePod {
+	// In a rotation, kube-proxy and DNS may be cut off from the API until their pods are replaced.
+	if !n.runsProbePod() || p.hasWaived(probeLookup) || n.r.o.Rotation != nil {
+		return "", errors.ErrUnsupported
+	}
+	if p.lookupImage != "" {
+		return p.lookupImage, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
+	defer cancel()
+	components, err := n.r.talos.Components(ctx, host)
+	p.lookupImage = components[talos.Kubelet].Image
+	if p.lookupImage == "" {
+		return "", cmp.Or(err, errors.ErrUnsupported)
+	}
+	return p.lookupImage, nil
+}
+
+func (n *node) runsProbePod() bool { return n.probes.object != "" && !n.r.o.NoProbePod }
+
+// startProbePod returns errors.ErrUnsupported if the rollout does without the pod.
+func (n *node) startProbePod(ctx context.Context, host string, pod podprobe.Pod) error {
+	p := n.probes
+	if !n.runsProbePod() {
 		return errors.ErrUnsupported
 	}
 	// An upgrade may bring another image, and a broken node has no sandbox to tell it.
@@ -38,7 +82,10 @@ func (n *node) startProbePod(ctx context.Context, host string, connect bool) err
 	p.image = cmp.Or(image, p.image)
 	switch {
 	case p.image != "":
-		return n.r.runProbePod(ctx, host, podprobe.Pod{Node: p.object, Image: p.image, Timeout: p.timeout, Connect: connect})
+		pod.Node = p.object
+		pod.Image = p.image
+		pod.Timeout = p.timeout
+		return n.r.runProbePod(ctx, host, pod)
 	case p.hasPassed(probePod):
 		return errors.New("its container runtime reports no pod")
 	}

@@ -17,13 +17,14 @@ import (
 )
 
 // A node is Ready for as long as its kubelet reports, even if it cannot start a pod. So every change is followed by probes of
-// what the node is for (I21). Only those count that passed before the change.
+// what the node is for (I21). Only those count that passed before the change, or when the rollout began.
 
 // The probes. Their names complete "it can no longer", and are stored in records.
 const (
 	probeResolve   = "resolve names"
 	probePod       = podprobe.Name
 	probeTraffic   = "pass traffic to a pod"
+	probeLookup    = "look up a Service"
 	probeKubelet   = "serve its kubelet API"
 	probeEvictions = "keep its pods"
 	// probePull is followed by a registry.
@@ -37,13 +38,17 @@ const probePatience = 6
 type probes struct {
 	observers []machineconfig.Observer
 	timeout   time.Duration
-	// passed are the probes that passed before the change, in their order.
+	// passed are the probes that passed before the change.
 	passed []string
 	// object is the name of the Node object, and image the last known sandbox image.
 	object, image string
+	lookupImage   string
 	// before is nil if an earlier process has made the change.
 	before       *podprobe.NodeStatus
 	failingSince time.Time
+	network      networkWatch
+	// lostEarlier are the probes that only count because they passed when the rollout began.
+	lostEarlier []string
 }
 
 // probeResult is the result of one probe.
@@ -57,6 +62,9 @@ func (p *probes) uses(observer machineconfig.Observer) bool {
 }
 
 func (p *probes) hasPassed(name string) bool { return p != nil && slices.Contains(p.passed, name) }
+
+// hasWaived reports whether the probe pod has started before the change, and has not passed this probe.
+func (p *probes) hasWaived(name string) bool { return p.hasPassed(probePod) && !p.hasPassed(name) }
 
 // newProbes returns the probes of a turn, with the results that its record has.
 func (n *node) newProbes(ctx context.Context) *probes {
@@ -82,9 +90,12 @@ func (n *node) probeBefore(ctx context.Context, d Drift) error {
 	if p.uses(machineconfig.ObservePull) || p.uses(machineconfig.ObserveResolver) { // the probe pod only needs one registry
 		names = append(names, probePull)
 	}
-	if n.interruptsCNI(d) {
+	switch atStart := n.r.passedAtStart[n.record.Node]; {
+	case n.interruptsCNI(d):
 		unverified = append(unverified, "no probe pod runs, because the CNI may not work until the whole cluster has this change")
-	} else {
+	case n.wave != nil && slices.Contains(atStart, probeLookup): // waves follow within minutes, and drain no node
+		p.passed = slices.Clone(atStart)
+	default:
 		names = append(names, probePod)
 	}
 	began := time.Now()
@@ -93,12 +104,17 @@ func (n *node) probeBefore(ctx context.Context, d Drift) error {
 		case result.err == nil:
 			p.passed = append(p.passed, result.name)
 		case errors.Is(result.err, errors.ErrUnsupported), result.name == probeKubelet: // Talos' diagnostic stands in for the latter
+		case n.hasLostInRollout(result): // its own change may cure it
+			p.passed = append(p.passed, result.name)
+			p.lostEarlier = append(p.lostEarlier, result.name)
 		default:
 			unverified = append(unverified, fmt.Sprintf("it cannot %s before the change: %v", result.name, result.err))
 		}
 	}
-	if len(unverified) == 0 || ctx.Err() != nil {
+	if len(unverified) == 0 || p.hasPassed(probePod) {
 		p.timeout += 2 * time.Since(began)
+	}
+	if len(unverified) == 0 || ctx.Err() != nil {
 		return ctx.Err()
 	}
 	return n.r.announce(ctx, []Record{n.record}, "not verified: "+strings.Join(unverified, "; "))
@@ -173,11 +189,22 @@ func (n *node) callKubelet(ctx context.Context) error {
 // findLoss returns the first probe that passed before the change and fails now, or the zero value.
 func (n *node) findLoss(ctx context.Context, host string) probeResult {
 	for result := range n.runProbes(ctx, host, n.probes.passed) {
-		if result.err != nil && n.probes.hasPassed(result.name) && !errors.Is(result.err, errors.ErrUnsupported) {
-			return result
+		if loss := n.probes.asLoss(result); loss.err != nil {
+			return loss
 		}
 	}
 	return probeResult{}
+}
+
+// asLoss returns the zero value unless a result counts against the node. The Service for DNS only goes when somebody removes it.
+func (p *probes) asLoss(result probeResult) probeResult {
+	switch {
+	case result.err == nil, !p.hasPassed(result.name), errors.Is(result.err, errors.ErrUnsupported), errors.Is(result.err, podprobe.ErrNoDNS):
+		return probeResult{}
+	case slices.Contains(p.lostEarlier, result.name):
+		result.err = fmt.Errorf("%w (this began earlier in the rollout, before the node's own change)", result.err)
+	}
+	return result
 }
 
 func (r probeResult) describeLoss() string {

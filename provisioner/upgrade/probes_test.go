@@ -99,7 +99,7 @@ func TestI18ANodeThatIsExcludedDuringItsProbeKeepsItsKubelet(t *testing.T) {
 		var policy upgrade.Policy
 		o.Policy = func() upgrade.Policy { return policy }
 		observe(w, &o).fails = func(probe string, at moment) bool {
-			if probe == "pod" && at.Name == "w-2" {
+			if probe == "pod" && at.Name == "w-2" && k.done(w.boxes["w-1"]) {
 				policy.Exclude = []string{"w-2"}
 			}
 			return false

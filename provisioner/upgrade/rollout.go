@@ -84,6 +84,7 @@ func (e *rollout) awaitTurn(ctx context.Context) (Plan, error) {
 		if err := e.PullAhead(ctx, pulls); err != nil {
 			return plan, err
 		}
+		e.probeWorkers(ctx, plan)
 		if since.IsZero() {
 			since = time.Now()
 		}

@@ -53,6 +53,9 @@ type Runner struct {
 	// switchesCA is true once the control planes are known to differ in their Kubernetes CA, now or later in the run.
 	switchesCA atomic.Bool
 
+	// passedAtStart has the probes that each worker passed before this process began a task. It is only written while no task runs.
+	passedAtStart map[string][]string
+
 	run   Run
 	runMu sync.Mutex // guards run while tasks are running
 

@@ -9,18 +9,35 @@ import (
 // Name is how the record of a node lists this probe.
 const Name = "start a pod"
 
-// Pod describes a pod that only has to start.
+// Pod describes a pod that has to start.
 type Pod struct {
 	Node, Image   string
 	Timeout, Poll time.Duration
 	// Connect also lets the API server connect to the running pod.
 	Connect bool
+	// LookupImage, unless empty, runs a second container, which looks up a Service. It must have sh and getent.
+	LookupImage string
 	// DryRun only asks whether the API server would admit it.
 	DryRun bool
 }
 
 // ErrUnreachable is the result of Connect for a pod that has started, and does not answer.
 var ErrUnreachable = errors.New("the API server cannot connect to the probe pod: check the CNI, routes, IP forwarding, firewall and network policies")
+
+// LookupError says why a pod that has started has not looked up a Service.
+type LookupError string
+
+func (e LookupError) Error() string { return string(e) }
+
+// The results of a lookup that callers tell apart.
+const (
+	ErrNoDNS        LookupError = "kube-system has no Service for DNS"
+	ErrDNSNotReady  LookupError = "no pod of the cluster's DNS is Ready"
+	ErrLookupFailed LookupError = "a new pod does not resolve " + ServiceName + ": check the kubelet's clusterDNS, kube-proxy, the CNI, firewall and network policies"
+)
+
+// ServiceName exists in every cluster. The search list in a pod's resolv.conf adds the cluster's domain.
+const ServiceName = "kubernetes.default.svc"
 
 // Error says how far a probe pod has come.
 type Error struct {

@@ -25,7 +25,8 @@ type CauseReader interface {
 
 // PodProber is a Kubernetes that shows whether a node can do its work.
 type PodProber interface {
-	// RunProbePod returns nil once a new pod has started on the node, and otherwise a *podprobe.Error.
+	// RunProbePod returns a *podprobe.Error unless a new pod starts on the node. For one that does, it joins
+	// podprobe.ErrUnreachable and a podprobe.LookupError, as far as they apply.
 	RunProbePod(ctx context.Context, probe podprobe.Pod) error
 	NodeStatus(ctx context.Context, node string) (podprobe.NodeStatus, error)
 }

@@ -1,0 +1,72 @@
+package kubernetes_test
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
+)
+
+// runLookup stands in for the kubelet. It runs the pod's own script, with a getent that has this body, and counts its calls in n.
+func (l lab) runLookup(t *testing.T, getent string) error {
+	t.Helper()
+	probe := podprobe.Pod{Node: "w-1", Image: "example.test/pause:1", LookupImage: "example.test/kubelet:1", Timeout: 2 * patience, Poll: 100 * time.Millisecond}
+	result := make(chan error, 1)
+	go func() { result <- kubernetes.Upgrader{Cluster: l.cluster}.RunProbePod(t.Context(), probe) }()
+	pod := l.awaitProbePods(t, 1)[0]
+	pod.ResourceVersion = ""
+	pod.Status.Phase = corev1.PodRunning
+	for _, container := range pod.Spec.Containers[1:] {
+		script := exec.CommandContext(t.Context(), "sh", "-c", "getent() { n=$((n + 1)); "+getent+"; }; "+container.Command[2])
+		_ = script.Run() // its exit code is the result
+		end := &corev1.ContainerStateTerminated{ExitCode: int32(script.ProcessState.ExitCode())}
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: container.Name, State: corev1.ContainerState{Terminated: end}}}
+	}
+	_, err := l.Client.CoreV1().Pods(pod.Namespace).UpdateStatus(t.Context(), &pod, metav1.UpdateOptions{})
+	must(t, err)
+	err = <-result
+	l.awaitProbePods(t, 0)
+	return err
+}
+
+func TestTheProbePodForgivesOneLostLookupAndTellsMissingDNSFromABrokenNetwork(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "127.0.0.1")
+	l.StartControllers(t)
+	create := func(path, object string) {
+		request := l.Client.CoreV1().RESTClient().Post().AbsPath(path).SetHeader("Content-Type", "application/yaml").Body([]byte(object))
+		must(t, request.Do(t.Context()).Error())
+	}
+	addEndpoint := func(ready bool) {
+		create("/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices", fmt.Sprintf(`
+metadata: {generateName: dns-, labels: {kubernetes.io/service-name: own-dns}}
+addressType: IPv4
+endpoints: [{addresses: [192.0.2.1], conditions: {ready: %t}}]`, ready))
+	}
+	wantResult := func(getent string, want error) {
+		t.Helper()
+		if err := l.runLookup(t, getent); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", getent, err, want)
+		}
+	}
+
+	wantResult("return 2", podprobe.ErrNoDNS)
+	create("/api/v1/namespaces/kube-system/services", "metadata: {name: own-dns}\nspec: {ports: [{port: 53, protocol: UDP}]}")
+	addEndpoint(false)
+	wantResult("return 2", podprobe.ErrDNSNotReady)
+	addEndpoint(true)
+	wantResult("return 0", nil)
+	wantResult("[ $n != 10 ] || return 2", nil)
+	wantResult("[ $((n % 5)) != 0 ] || return 2", podprobe.ErrLookupFailed)
+	err := l.runLookup(t, "return 127")
+	if !errors.As(err, new(podprobe.LookupError)) || errors.Is(err, podprobe.ErrLookupFailed) {
+		t.Errorf("an image without getent: %v", err)
+	}
+}
