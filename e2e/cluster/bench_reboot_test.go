@@ -11,28 +11,21 @@ import (
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 )
 
-// BenchmarkRollingReboot reboots three workers under traffic with each tool, first without disruption budgets and then with them.
+// BenchmarkRollingReboot reboots three workers under traffic with each tool. Only the last round has disruption budgets.
 func BenchmarkRollingReboot(b *testing.B) {
 	taloslab.RunWithServices(b, time.Hour, func(l *taloslab.Lab) {
 		c := startThreeWorkers(l)
-		tools := []struct {
-			name   string
-			reboot func()
-		}{
-			{"kubectl drain loop", func() { rebootInALoop(l, c) }},
-			{"provision reboot", func() { enter(l, rebootWorkers) }},
-		}
-		for _, budgets := range []bool{false, true} {
-			for _, tool := range tools {
-				traffic := c.StartTraffic(slowStart)
-				name := tool.name
-				if budgets {
-					traffic.AddBudgets()
-					name += ", with budgets"
-				}
-				b.Logf("%s: %s", name, measureReboot(traffic, tool.reboot))
-			}
-		}
+		loop := func() { rebootInALoop(l, c) }
+
+		traffic := c.StartTraffic(slowStart)
+		b.Log("provision reboot:", measureReboot(traffic, func() { enter(l, rebootWorkers) }))
+
+		traffic = c.StartTraffic(slowStart)
+		b.Log("kubectl drain loop:", measureReboot(traffic, loop))
+
+		traffic = c.StartTraffic(slowStart)
+		traffic.AddBudgets()
+		b.Log("kubectl drain loop with budgets:", measureReboot(traffic, loop))
 		b.ReportMetric(0, "ns/op")
 	})
 }

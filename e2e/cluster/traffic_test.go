@@ -74,7 +74,7 @@ func wantStopAtBrokenApplication(t *testing.T, l *taloslab.Lab, c *taloslab.Clus
 	pod := c.Kubectl("-n traffic get pods -o 'jsonpath={.items[0].metadata.name}' -l k8s-app=" + taloslab.StatefulSet + " --field-selector spec.nodeName=" + first.Name)
 	check := untouched(t, c.Nodes[2:]...)
 	traffic.BreakStatefulSet()
-	seen := traffic.Measure(func() { wantOutput(t, l, rebootWorkers, 1, first.Name+" failed", pod) })
+	seen := traffic.Measure(func() { wantOutput(t, l, rebootWorkers+" --verify-timeout 90s", 1, first.Name+" failed", pod) })
 	check()
 	if a := seen[taloslab.StatefulSet]; a.Failed > 0 || a.NoMajority > 0 {
 		t.Errorf("the other pods of the StatefulSet must keep serving: %+v", *a)
