@@ -79,6 +79,10 @@ var shortages = map[string]func(rack){
 		r.post(r.t, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", `{"metadata": {"name": "databases.db.example.test"},
 			"spec": {"group": "db.example.test", "scope": "Cluster", "names": {"kind": "Database", "plural": "databases"}, "versions": [{"name": "v1",
 			"served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}`)
+		until(r.t, "the kind is discovered", func(ctx context.Context) bool {
+			_, err := r.send(ctx, http.MethodGet, "/apis/db.example.test/v1", "")
+			return err == nil
+		})
 		until(r.t, "the kind is served", func(ctx context.Context) bool {
 			_, err := r.send(ctx, http.MethodPost, path, `{"apiVersion": "db.example.test/v1", "kind": "Database", "metadata": {"name": "app"}}`)
 			return err == nil
@@ -241,11 +245,11 @@ var drainOrders = map[string]func(rack){
 	},
 	"the reason of a denied eviction is reported": func(r rack) {
 		const path = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
-		r.deploy("Deployment", 1)
+		r.apps.Deploy(r.t, "Deployment", r.space, "app", 1, "nodeName: "+r.first)
 		r.post(r.t, path+"ies", `{"metadata": {"name": "deny"}, "spec": {"validations": [{"expression": "request.namespace != '%s'", "message": "a backup runs"}],
 			"matchConstraints": {"resourceRules": [{"apiGroups": [""], "apiVersions": ["*"], "operations": ["CREATE"], "resources": ["pods/eviction"]}]}}}`, r.space)
 		r.post(r.t, path+"ybindings", `{"metadata": {"name": "deny"}, "spec": {"policyName": "deny", "validationActions": ["Deny"]}}`)
-		// Without a cordon, the pod returns until the policy is in force.
+		// The pod returns to its node until the policy is in force.
 		r.failDrain(func(left []kubernetes.Blocker) bool {
 			return len(left) == 1 && strings.Contains(left[0].Why, "a backup runs")
 		})
