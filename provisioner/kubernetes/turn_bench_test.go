@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -29,7 +31,7 @@ func (c *requestCounter) RoundTrip(r *http.Request) (*http.Response, error) {
 // BenchmarkTurn makes the calls about pods of one node's turn, against a real API server. All pods share a namespace.
 func BenchmarkTurn(b *testing.B) {
 	const workloadsOnNode = 20
-	api := kubeapi.StartForTest(b, "127.72.0.95")
+	api := startWithEtcdOfTalos(b)
 	check := func(b *testing.B, errs ...error) {
 		if err := errors.Join(errs...); err != nil {
 			b.Fatal(err)
@@ -84,6 +86,25 @@ func BenchmarkTurn(b *testing.B) {
 			b.ReportMetric(float64(counter.requests.Load())/float64(b.N), "requests/op")
 		})
 	}
+}
+
+// startWithEtcdOfTalos avoids Debian's etcd 3.4, with which the API server reads every pod from etcd for each list.
+func startWithEtcdOfTalos(b *testing.B) *kubeapi.API {
+	kubeapi.Need(b)
+	cache, _ := os.UserCacheDir() // Need has found it
+	cache = filepath.Join(cache, "talos-provision")
+	programs := b.TempDir()
+	errLinks := errors.Join(
+		os.MkdirAll(programs+"/etcd/usr/bin", 0o700),
+		os.Symlink(cache+"/taloslab/etcd/3.7/server", programs+"/etcd/usr/bin/etcd"),
+		os.Symlink(cache+"/kube-apiserver", programs+"/kube-apiserver"),
+	)
+	api, err := kubeapi.Start(b.Context(), kubeapi.Options{Dir: b.TempDir(), Address: "127.72.0.95", Programs: programs})
+	if err != nil {
+		b.Fatalf("start the API server with the programs of `make deps`: %v", errors.Join(errLinks, err))
+	}
+	b.Cleanup(func() { _ = api.Stop() })
+	return api
 }
 
 func addOtherPods(b *testing.B, api *kubeapi.API, from, to int) error {
