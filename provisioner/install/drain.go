@@ -90,7 +90,7 @@ func (n *node) drain(ctx context.Context, m *observation.Machine) error {
 	}
 	return &Failure{
 		Cause: CauseGuard, Hold: true, Err: fmt.Errorf("it was not wiped: %w", err),
-		Hint: "a PodDisruptionBudget may be protecting data, so wait until the named pods can move, and retry; --drain-timeout gives them more time",
+		Hint: "retry when the named pods or volumes can move; --drain-timeout gives them more time",
 	}
 }
 

@@ -166,8 +166,18 @@ func (e *DrainError) Error() string {
 	if len(e.Pods) == 0 {
 		return fmt.Sprintf("drain the node %s: %v", e.Node, e.Err)
 	}
-	return fmt.Sprintf("drain the node %s: pods left: %s", e.Node, joinFirst(e.Pods, "; "))
+	text := fmt.Sprintf("drain the node %s: pods left: %s", e.Node, joinFirst(e.Pods, "; "))
+	switch i := slices.IndexFunc(e.Pods, func(b Blocker) bool { return b.Budget != "" }); {
+	case i < 0:
+		return text
+	case e.Pods[i].Never:
+		return text + "; if an operator such as Rook or Longhorn manages the budget, " + waitForData +
+			"; otherwise waiting does not help, and the application's owner must make room for one disruption, such as with another replica"
+	}
+	return text + "; " + waitForData
 }
+
+const waitForData = "it may be protecting data: wait until the application has recovered, raise upgrade.drainTimeout, or add a check to upgrade.checks"
 
 // joinFirst joins up to maxNamed items, and counts the others.
 func joinFirst[T any](items []T, separator string) string {

@@ -47,9 +47,9 @@ func findCrashedContainer(pod *corev1.Pod) (name string, end *corev1.ContainerSt
 	return "", nil
 }
 
-// readLastWarning returns the newest Warning event of an object, or "".
+// readLastWarning returns the newest Warning event of an object, or "". Those of the scheduler outlast their cause.
 func (c *Cluster) readLastWarning(ctx context.Context, namespace string, object types.UID) string {
-	options := metav1.ListOptions{FieldSelector: "type=Warning,involvedObject.uid=" + string(object)}
+	options := metav1.ListOptions{FieldSelector: "type=Warning,reason!=FailedScheduling,involvedObject.uid=" + string(object)}
 	warnings, err := events.listIn(ctx, c, namespace, options)
 	if err != nil || len(warnings) == 0 {
 		return ""

@@ -88,6 +88,9 @@ const sandboxReady, containerRunning, containerExited = "SANDBOX_READY", "CONTAI
 // listContainers returns the containers of the node's pods.
 func listContainers(ctx context.Context, c *session) ([]*machine.ContainerInfo, error) {
 	answer, err := c.Containers(ctx, constants.K8sContainerdNamespace, common.ContainerDriver_CRI)
+	if status.Code(err) == codes.NotFound { // a container was removed while Talos read their statuses
+		answer, err = c.Containers(ctx, constants.K8sContainerdNamespace, common.ContainerDriver_CRI)
+	}
 	if err != nil || len(answer.GetMessages()) == 0 {
 		return nil, err
 	}

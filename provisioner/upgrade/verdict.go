@@ -70,7 +70,7 @@ var remedies = map[Verdict]remedy{
 	VerdictWrongCluster:   {"another machine has taken its address, or someone reinstalled it with other secrets; " + resumeHint + " checks again", Verifying},
 	VerdictOtherMachine:   {"another machine has taken its address: check DHCP and the inventory; " + resumeHint + " checks again", Verifying},
 	VerdictCordon:         {"check the Kubernetes API; " + resumeHint + " retries", ""},
-	VerdictDrain:          {"fix what keeps the named pods; a PodDisruptionBudget may be protecting data, so wait until its application has recovered, raise upgrade.drainTimeout, or add a check to upgrade.checks; for a volume, check `kubectl get volumeattachments`; " + resumeHint + " drains again", ""},
+	VerdictDrain:          {"the error says what keeps each pod or volume on the node; when that has changed, " + resumeHint + " drains again", ""},
 	VerdictUncordon:       {"the change is complete, but it is still cordoned; " + resumeHint + " uncordons it", ""},
 	VerdictNetBoot:        {"its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; " + resumeHint + " boots it from the network again", Drained},
 	VerdictComponent:      {"check `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; " + resumeHint + " retries", ""},

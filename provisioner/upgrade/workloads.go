@@ -92,7 +92,10 @@ func (n *node) requireWorkloads(ctx context.Context) error {
 	case !timedOut:
 		return err
 	case n.record.Repair && n.onlyRevisitsNodes(ctx):
-		return n.r.announce(ctx, []Record{n.record}, "the repair has not brought every workload back: "+short.Problem+"; "+short.Hint)
+		f := Find(CodeDowntime, n.record.Node, "its repair has not brought every workload back: %s", short.Problem)
+		f.Hint = short.Hint
+		n.r.unrecovered = append(n.r.unrecovered, f)
+		return n.r.announce(ctx, []Record{n.record}, f.Text)
 	}
 	hint := short.Hint + "; " + remedies[VerdictWorkloads].hint
 	if n.r.o.Software == SoftwareTalos && n.r.currentRun().Follows {
@@ -141,6 +144,9 @@ func (r *Runner) redactorFor(ctx context.Context, host string) func(string) stri
 
 // planDowntime names the workloads that no order of nodes can keep available.
 func (r *Runner) planDowntime(ctx context.Context, plan Plan) []Finding {
+	if plan.Has(ActionResume) { // the pods that its drain has evicted would count as lost
+		return nil
+	}
 	var down []string
 	for _, p := range plan.with(ActionUpgrade) {
 		if k := p.machine.Kubernetes; k != nil && len(p.Stops) > 0 && plan.Reboots > 0 {

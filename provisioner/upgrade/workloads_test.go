@@ -191,12 +191,15 @@ func TestI24ARevertIsNotBlockedByAWorkloadButAFixMustHelp(t *testing.T) {
 			d.crashes = func(b *box) bool { return b.Name == "w-2" && b.boot > 0 && (b.active().late == "new" || !tt.helps) }
 			o = breakNode(d.world, o, "/new", tt.config)
 			abandon(d.world, o)
-			plan, _, err := applyPlan(d.world, o)
+			plan, result, err := applyPlan(d.world, o)
 			if !plan.Repairs() || (err != nil) != tt.fails || (tt.helps && d.fewest < 2) {
 				t.Fatalf("%s: %d pods stayed Ready: %v", name, d.fewest, err)
 			}
 			if !tt.fails {
 				wantRepaired(d.world, tt.config)
+				if noted := slices.ContainsFunc(result.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeDowntime }); noted == tt.helps {
+					t.Errorf("%s: the result has %v", name, result.Findings)
+				}
 			}
 		})
 	}
