@@ -65,11 +65,20 @@ func (c *Cluster) StartTraffic(startDelay time.Duration) *Traffic {
 	var manifest strings.Builder
 	c.lab.check(template.Must(template.New("").Parse(trafficManifest)).Execute(&manifest, values))
 	c.lab.WriteFile(c.Name+"/traffic.yaml", manifest.String())
+	c.resetProxyBackoff()
 	c.Kubectl("-n kube-system delete pods --wait=false -l k8s-app=" + DNS)
 	c.Kubectl("-n traffic delete pdb,deployments,statefulsets,daemonsets,pods --all")
 	c.Kubectl("-n traffic apply -f traffic.yaml")
 	t.AwaitReady()
 	return t
+}
+
+// resetProxyBackoff makes the next reboot of a node like its first. Each shutdown fails pods of kube-proxy, and the DaemonSet
+// controller waits ever longer before it replaces one, until the DaemonSet has a new generation.
+func (c *Cluster) resetProxyBackoff() {
+	c.lab.t.Helper()
+	c.Kubectl("-n kube-system rollout restart daemonset/kube-proxy")
+	c.Kubectl("-n kube-system rollout status daemonset/kube-proxy")
 }
 
 // Kubectl runs kubectl as the cluster's administrator.
