@@ -41,7 +41,7 @@ func installKeysFirst(candidates []candidate) []candidate {
 func withPending(message string, result upgrade.Result) string {
 	var texts []string
 	for _, f := range result.Findings {
-		if f.Code == upgrade.CodePending {
+		if f.Code == upgrade.CodePending || f.Code == upgrade.CodeDowntime {
 			texts = append(texts, f.Text)
 		}
 	}
