@@ -78,3 +78,9 @@ func (m *Machine) bootsDisk() bool {
 	disk := m.Disk.State()
 	return disk.Installed() || disk.HasOtherSystem()
 }
+
+func (m *Machine) choosesTalosDisk() bool {
+	disk := m.Disk.State()
+	prefersOther := m.OtherSystemFirst.Load() && disk.HasOtherSystem()
+	return disk.Installed() && !prefersOther
+}

@@ -120,12 +120,31 @@ func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bo
 	if m.kernel.pass(ctx, m.fleet.config.Delays.KernelTime.Draw(delays)) != nil {
 		return false
 	}
-	if booted.Source == "disk" && !m.Disk.State().Installed() {
+	if booted.Source == "disk" && !m.choosesTalosDisk() {
 		m.runsOther.Store(true) // it answers nobody
 		return false
 	}
 	if m.OS != nil {
 		return m.runOS(ctx, booted)
+	}
+	end := m.runTalos(ctx, booted)
+	for end == endsInKexec {
+		end = m.kexec(ctx)
+	}
+	return end == endsInReset
+}
+
+// kexec is a boot without a self-test, a boot order or an override.
+func (m *Machine) kexec(ctx context.Context) bootEnd {
+	m.moveTo(netip.Addr{})
+	delays := m.fleet.config.random(drawBoot, m.index, m.beginBoot())
+	if m.post.pass(ctx, 0) != nil {
+		return endsWithPower
+	}
+	booted := Booted{Source: "disk", Kexec: true}
+	m.endBoot(booted)
+	if m.kernel.pass(ctx, m.fleet.config.Delays.KernelTime.Draw(delays)) != nil {
+		return endsWithPower
 	}
 	return m.runTalos(ctx, booted)
 }

@@ -35,6 +35,8 @@ type Machine struct {
 	Asset string
 	// NetworkFirst makes the machine boot from the network even without an override.
 	NetworkFirst bool
+	// OtherSystemFirst makes the firmware prefer a disk of AddOtherSystem to Talos, which never writes the boot order.
+	OtherSystemFirst atomic.Bool
 	// Mute means that the machine never sends a packet, as if its switch port were dead.
 	Mute bool
 	// HTTPRate is the maximum number of bytes a second that the machine downloads. 0 means no
@@ -124,6 +126,8 @@ type Booted struct {
 	// Cmdline and Version belong to the kernel that was started from the network or a medium. They
 	// are "" if the disk was booted.
 	Cmdline, Version string
+	// Kexec means that Talos has started the installed kernel, without the firmware.
+	Kexec bool
 	// Source is "network", "medium" or "disk", or "" if nothing was booted.
 	Source string
 	// Program is the name of the file that the firmware loaded from the network. Leased is the

@@ -9,7 +9,7 @@ import (
 )
 
 // PausePOST keeps the machine in its self-test, on every boot, until resume is called. A test that
-// acts during a self-test uses it instead of a long Config.POST, which a busy host outlasts.
+// acts during a self-test uses it instead of a long Config.POST, which a busy host outlasts. A kexec waits too.
 func (m *Machine) PausePOST() (resume func()) { return m.post.pause() }
 
 // PauseKernel does the same between the start of the kernel and the start of the Talos API.

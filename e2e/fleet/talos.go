@@ -7,23 +7,32 @@ import (
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
-// runTalos runs the booted kernel. It serves the Talos API until the power ends, and reports
-// whether the system asked for a warm reset.
-func (m *Machine) runTalos(ctx context.Context, booted Booted) (reset bool) {
+// bootEnd is how a kernel has ended.
+type bootEnd int
+
+const (
+	endsWithPower bootEnd = iota
+	endsInReset
+	endsInKexec
+)
+
+// runTalos runs the booted kernel, which serves the Talos API.
+func (m *Machine) runTalos(ctx context.Context, booted Booted) bootEnd {
 	if m.Has(NeverReturns) || m.Has(WrongMachine) { // its kernel hangs, or another machine has its address
 		<-ctx.Done()
-		return false
+		return endsWithPower
 	}
-	resets := make(chan struct{}, 1)
+	ends := make(chan bootEnd, 1)
 	config := m.inContainer(m.talosConfig(booted))
-	config.Reboot = func() { resets <- struct{}{} }
+	config.Reboot = func() { ends <- endsInReset }
+	config.Kexec = func() { ends <- endsInKexec }
 	config.PowerOff = func() {
 		m.unplug() // without its BMC
 	}
 	node, err := talosnode.Start(ctx, config)
 	if err != nil {
 		m.log.Error("Talos did not start", "machine", m.Name, "error", err)
-		return false
+		return endsWithPower
 	}
 	m.ledger.runs(node)
 	if booted.Source == "disk" {
@@ -35,9 +44,9 @@ func (m *Machine) runTalos(ctx context.Context, booted Booted) (reset bool) {
 	}()
 	select {
 	case <-ctx.Done():
-		return false
-	case <-resets:
-		return true
+		return endsWithPower
+	case end := <-ends:
+		return end
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,6 +17,13 @@ import (
 func (m *Machine) args(boot redfishtest.Boot, serial, rom string) []string {
 	c := m.config
 	network, disk := bootOrder(boot.Target, c.DefaultNetworkFirst)
+	firstDataDisk := disk
+	if slices.ContainsFunc(c.DataDisks, func(d DataDisk) bool { return d.BootsFirst }) {
+		disk++
+		if network == disk {
+			network++
+		}
+	}
 	board, processor := c.Firmware.board()
 	args := []string{
 		"-name", escape(c.Name),
@@ -49,6 +57,9 @@ func (m *Machine) args(boot redfishtest.Boot, serial, rom string) []string {
 		// QEMU ignores a discard by default, as a hard disk does.
 		args = append(args, "-drive", fmt.Sprintf("if=none,id=data%d,format=raw,readonly=%t,file=%s", i, d.ReadOnly, escape(d.Path)))
 		for _, device := range d.devices(i) {
+			if d.BootsFirst {
+				device += fmt.Sprint(",bootindex=", firstDataDisk)
+			}
 			args = append(args, "-device", device)
 		}
 	}

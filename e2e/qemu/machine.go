@@ -70,6 +70,8 @@ type DataDisk struct {
 	// Serial may be empty. Virtio has room for 20 characters.
 	Serial string
 	Bus    Bus
+	// BootsFirst puts a virtio disk before the system disk in the boot order.
+	BootsFirst bool
 }
 
 // Bus is how a disk is attached.

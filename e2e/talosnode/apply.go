@@ -229,7 +229,7 @@ func (s *system) take(cfg config.Provider, req *machine.ApplyConfigurationReques
 	s.publishStored(cfg)
 	if mode == machine.ApplyConfigurationRequest_REBOOT {
 		s.applied = true
-		s.sequence("reboot", "", ending{kind: endsInReset})
+		s.sequence("reboot", "", s.kexecEnding())
 	} else if mode != machine.ApplyConfigurationRequest_STAGED {
 		s.reconfigure(s.life, cfg)
 	}

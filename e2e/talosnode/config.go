@@ -99,6 +99,8 @@ type Config struct {
 	// line, or when the API asks for one. The port is closed by then, and the machine must call
 	// Stop. If it is nil, the node boots again by itself, from the disk if it is installed.
 	Reboot func()
+	// Kexec is called in place of Reboot when Talos starts the installed kernel itself. If it is nil, the kernel has no kexec.
+	Kexec func()
 	// PowerOff asks the machine to switch itself off. If it is nil, the port stays closed.
 	PowerOff func()
 	// SecureBoot means that the firmware checked the signature of what it booted.
@@ -150,6 +152,10 @@ type Faults struct {
 	// NoTime means that the configured node does not reach its time server. etcd and the kubelet
 	// wait for it.
 	NoTime bool
+	// OnlyTimeServer, if set, has the same effect until the node's config names this server.
+	OnlyTimeServer string
+	// InstallerError, if set, is the last line of an installer that fails in every first installation.
+	InstallerError string
 	// InstalledVersion, if set, is the version that an installation installs, whatever the image's
 	// tag says.
 	InstalledVersion string

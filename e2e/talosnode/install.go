@@ -84,11 +84,14 @@ func (n *Node) installOnce(how ending) error {
 	if err != nil {
 		return err
 	}
+	if line := n.cfg.Faults.InstallerError; line != "" {
+		return &installerError{line}
+	}
 	if how.system.findHolder(device) != "" { // Linux 6.1 lets it write the partition table of an active mirror's member, and no more
 		err := n.destroy(WipeByInstaller, func(s *DiskState) []Partition {
 			return slices.DeleteFunc(s.Partitions(), func(p Partition) bool { return p.Disk != device })
 		})
-		return errors.Join(err, fmt.Errorf("mkfs.vfat: unable to open %s: Device or resource busy", Partition{Disk: device, Number: 1}.Device()))
+		return errors.Join(err, &installerError{"mkfs.vfat: unable to open " + Partition{Disk: device, Number: 1}.Device() + ": Device or resource busy"})
 	}
 	if err := clock.Sleep(n.life, n.cfg.InstallTime); err != nil {
 		return err

@@ -1,6 +1,8 @@
 package talosnode
 
 import (
+	"errors"
+
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 )
 
@@ -44,7 +46,10 @@ func (s *system) tellInstall(phase runtime.UnattendedInstallPhase, err error) {
 		line = "task install (1/1): failed: " + err.Error()
 	}
 	s.mu.Lock()
-	s.log = append(s.log, line)
+	if installer, ran := errors.AsType[*installerError](err); ran {
+		s.log = append(s.log, "running Talos installer "+s.version, "Error: "+installer.output)
+	}
+	s.log = append(s.log, "[talos] "+line)
 	s.mu.Unlock()
 	if s.active() == nil || s.active().UnattendedInstallConfig() == nil {
 		return
@@ -56,3 +61,9 @@ func (s *system) tellInstall(phase runtime.UnattendedInstallPhase, err error) {
 		}
 	})
 }
+
+// installerError is that of an installer that has run. Talos only knows its exit code, and its output goes to the kernel log
+// (Talos v1.14.1, RunInstallerContainer in internal/pkg/install/install.go).
+type installerError struct{ output string }
+
+func (*installerError) Error() string { return `task "upgrade" failed: exit code 1` }

@@ -41,7 +41,7 @@ func (s *machineService) Dmesg(_ *machine.DmesgRequest, stream grpc.ServerStream
 	lines := slices.Clone(s.system.log)
 	s.system.mu.Unlock()
 	for _, line := range lines {
-		if err := stream.Send(&common.Data{Bytes: []byte("user: warning: [" + s.system.since.UTC().Format(time.RFC3339) + "]: [talos] " + line + "\n")}); err != nil {
+		if err := stream.Send(&common.Data{Bytes: []byte("user: warning: [" + s.system.since.UTC().Format(time.RFC3339) + "]: " + line + "\n")}); err != nil {
 			return err
 		}
 	}

@@ -85,7 +85,7 @@ func (s *system) join() {
 		}
 		s.self = p
 	})
-	s.progress.etcdWaits = s.node.cfg.ReadyTime <= 0 && !s.installs && !s.node.cfg.Faults.NoTime && s.hasEtcdSpec()
+	s.progress.etcdWaits = s.node.cfg.ReadyTime <= 0 && !s.installs && s.hasTime() && s.hasEtcdSpec()
 }
 
 // hasEtcdSpec reports whether etcd has an address to advertise, without which it waits (Talos: controllers/etcd/spec.go).
@@ -103,7 +103,7 @@ func (s *system) memberID() uint64 {
 // bootSequence runs after the port has opened, until the machine is running and ready. On a control
 // plane, etcd waits for a bootstrap or joins. The kubelet registers when there is a control plane.
 func (s *system) bootSequence() {
-	if s.active() == nil || s.installs || s.node.cfg.Faults.NoTime || !s.writeUserFiles() {
+	if s.active() == nil || s.installs || !s.writeUserFiles() || !s.waitUntil(s.hasTime) {
 		return
 	}
 	if s.self.controlPlane && !s.startEtcd() {

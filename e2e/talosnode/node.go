@@ -222,6 +222,7 @@ func (n *Node) leave(how ending) bool {
 		if !reset { // it continues without a reset
 			return clock.Sleep(n.life, n.cfg.BootTime) == nil
 		}
+		how.kexec = how.system.allowsKexec(how.config)
 	case endsInPowerOff:
 		if n.cfg.PowerOff != nil {
 			go n.cfg.PowerOff() // PowerOff calls Stop, which waits for this goroutine
@@ -230,6 +231,10 @@ func (n *Node) leave(how ending) bool {
 	case endsWithPower, endsInReset:
 	}
 	if n.meetsUpgradeFault() {
+		return false
+	}
+	if how.kexec && n.cfg.Kexec != nil && n.cfg.Disk.State().Installed() {
+		go n.cfg.Kexec()
 		return false
 	}
 	if n.cfg.Reboot != nil {

@@ -65,9 +65,13 @@ func (s *system) setStopping(stopping bool) {
 }
 
 // Reboot resets the machine after it has answered.
-func (s *machineService) Reboot(context.Context, *machine.RebootRequest) (*machine.RebootResponse, error) {
+func (s *machineService) Reboot(_ context.Context, req *machine.RebootRequest) (*machine.RebootResponse, error) {
 	actor := newUUID()
-	s.system.sequenceAfter("reboot", actor, ending{kind: endsInReset}, s.system.chooseSlot)
+	how := s.system.kexecEnding()
+	if req.GetMode() != machine.RebootRequest_DEFAULT {
+		how.kexec = false
+	}
+	s.system.sequenceAfter("reboot", actor, how, s.system.chooseSlot)
 	return &machine.RebootResponse{Messages: []*machine.Reboot{{ActorId: actor}}}, nil
 }
 

@@ -31,7 +31,7 @@ func (s *machineService) Reset(ctx context.Context, req *machine.ResetRequest) (
 	}
 	how := ending{kind: endsInPowerOff}
 	if req.GetReboot() {
-		how.kind = endsInReset
+		how = sys.kexecEnding() // it finds no kernel if the whole disk is wiped
 	}
 	sys.sequenceAfter("reset", actor, how, func() error {
 		if req.GetGraceful() && sys.cluster != nil {

@@ -83,7 +83,7 @@ func (s *system) fill() error {
 func definedTypes(act behaviour) []meta.ResourceWithRD {
 	types := []meta.ResourceWithRD{
 		&runtime.MachineStatus{}, &runtime.ExtensionStatus{}, &hardware.SystemInformation{},
-		&network.LinkStatus{}, &network.AddressStatus{}, &network.RouteStatus{}, &network.HostnameStatus{}, &block.Disk{}, &block.SystemDisk{}, &block.VolumeStatus{},
+		&network.LinkStatus{}, &network.AddressStatus{}, &network.RouteStatus{}, &network.HostnameStatus{}, &network.TimeServerStatus{}, &block.Disk{}, &block.SystemDisk{}, &block.VolumeStatus{},
 		&config.MachineType{}, &config.MachineConfig{}, &k8s.Nodename{}, &k8s.NodeStatus{},
 		&block.DiscoveredVolume{}, &etcd.Spec{}, &clusterres.Member{}, &clusterres.Identity{}, &v1alpha1.Service{}, &runtime.SecurityState{}, &runtime.MetaKey{},
 		&k8s.KubeletSpec{}, &k8s.StaticPod{}, &k8s.Manifest{}, &k8s.ExtraManifestsConfig{}, &k8s.APIServerConfig{}, &k8s.ControllerManagerConfig{}, &k8s.SchedulerConfig{},

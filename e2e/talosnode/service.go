@@ -46,7 +46,7 @@ func (s *system) services() []service {
 			etcd = service{"etcd", stateRunning, checkFailed}
 		case s.progress.etcd:
 			etcd = up("etcd").orCrashed(s.etcdCrash)
-		case s.node.cfg.Faults.NoTime:
+		case !s.hasTime():
 			etcd = service{"etcd", stateWaiting, "Waiting for time sync"}
 		case !s.progress.etcdWaits:
 			etcd = service{"etcd", stateWaiting, `Waiting for service "cri" to be "up", time sync, network, etcd spec`}

@@ -112,7 +112,7 @@ func (s *system) stage(services []service) (runtime.MachineStage, []runtime.Unme
 		stage = runtime.MachineStageRunning
 	}
 	var unmet []runtime.UnmetCondition
-	if s.node.cfg.Faults.NoTime {
+	if !s.hasTime() {
 		unmet = append(unmet, runtime.UnmetCondition{Name: "time", Reason: "time is not synced"})
 	}
 	var down []string
@@ -149,6 +149,7 @@ func (s *system) nodename() string {
 // refreshCluster sets the resources that depend on the config and the cluster. The caller holds the
 // lock.
 func (s *system) refreshCluster() {
+	s.refreshTimeServers()
 	kind := s.config.Machine().Type()
 	modify(s, config.NewMachineType(), func(r *config.MachineType) { r.SetMachineType(kind) })
 	modify(s, k8s.NewNodename(k8s.NamespaceName, k8s.NodenameID), func(r *k8s.Nodename) { r.TypedSpec().Nodename = s.nodename() })

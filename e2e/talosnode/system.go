@@ -97,6 +97,8 @@ type ending struct {
 	// data and config are the machine config for endsInstalling. They contain secrets.
 	data   []byte
 	config config.Provider
+	// kexec means that the sequence has loaded the installed kernel.
+	kexec bool
 }
 
 type endingKind int

@@ -120,7 +120,11 @@ func (s *machineService) Upgrade(_ context.Context, req *machine.UpgradeRequest)
 	if req.GetStage() {
 		name = "stageUpgrade"
 	}
-	sys.sequenceAfter(name, actor, ending{kind: endsInReset}, func() error {
+	how := sys.kexecEnding()
+	if req.GetRebootMode() == machine.UpgradeRequest_POWERCYCLE {
+		how.kexec = false
+	}
+	sys.sequenceAfter(name, actor, how, func() error {
 		code, err := sys.runInstaller(image, sys.extraArgs(), func(string) {})
 		if err == nil && code != 0 {
 			err = fmt.Errorf("task exited with code %d", code)

@@ -79,7 +79,7 @@ func (l *Lab) newVM(spec VMSpec) *VM {
 	l.check(disk.WriteEmpty(vm.config.DataDisks[0].Path, 20<<30))
 	for _, d := range spec.Disks {
 		l.check(disk.WriteEmpty(d.File(), d.Size))
-		vm.config.DataDisks = append(vm.config.DataDisks, qemu.DataDisk{Path: d.File(), Serial: d.Serial, Bus: d.Bus})
+		vm.config.DataDisks = append(vm.config.DataDisks, qemu.DataDisk{Path: d.File(), Serial: d.Serial, Bus: d.Bus, BootsFirst: d.BootsFirst})
 	}
 
 	c := vm.config

@@ -11,6 +11,8 @@ type VMDisk struct {
 	Serial string
 	Size   int64
 	Bus    qemu.Bus
+	// BootsFirst makes the firmware prefer it to the system disk.
+	BootsFirst bool
 }
 
 // File returns the path of its image in the lab.
