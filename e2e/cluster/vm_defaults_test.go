@@ -13,6 +13,7 @@ func TestAVirtualMachineIsInstalledWithTheDefaults(t *testing.T) {
 		s.runSteps(
 			vmStep{"the README takes it from powered off to Ready", (*vmSite).install},
 			vmStep{"it runs the defaults of the version contract", (*vmSite).expectDefaults},
+			vmStep{"it comes back from a power cut", (*vmSite).cutPower},
 			vmStep{"a reinstallation keeps the user volume", (*vmSite).reinstall},
 		)
 	})

@@ -37,8 +37,13 @@ spec:
 
 // followReadme calls inMaintenance between the first installation and the cluster's config.
 func (s *vmSite) followReadme(inMaintenance func()) {
+	s.enterReadme(s.readme, inMaintenance)
+	s.expect(s.ready(s.lab.Talos, s.lab.Talos))
+}
+
+func (s *vmSite) enterReadme(commands []string, inMaintenance func()) {
 	configured := false
-	for _, command := range s.readme {
+	for _, command := range commands {
 		command = regexp.MustCompile(`--control-planes \S+`).ReplaceAllString(command, "--control-planes node-01")
 		if configured {
 			// The run from powered off to Ready is typed in its short form, so that both forms are covered.
@@ -51,12 +56,11 @@ func (s *vmSite) followReadme(inMaintenance func()) {
 		s.enter(command)
 		s.fitInventory(command)
 	}
-	s.expect(s.ready(s.lab.Talos, s.lab.Talos))
 }
 
 func (s *vmSite) install() {
 	s.followReadme(func() {})
-	s.expectBoots(0, "Pxe", "Pxe")
+	s.expectBoots(0, "Pxe", "Pxe", "")
 	if got := s.talosctl("read /sys/devices/system/cpu/online"); got != "0-1" {
 		s.Errorf("the CPUs %q are online, want 0-1", got)
 	}
@@ -135,7 +139,7 @@ func (s *vmSite) reinstallOnBond() {
 	s.enter("provision plan --cluster k8s-prod --node " + vmName + " --reinstall " + vmName)
 	s.enter("sudo provision install --cluster k8s-prod --node " + vmName + " --reinstall " + vmName)
 	s.expect(s.ready(taloslab.PreviousTalos, taloslab.PreviousTalos))
-	s.expectBoots(boots, "Pxe", "Pxe")
+	s.expectBoots(boots, "Pxe", "Pxe", "")
 	s.expectData(false)
 	s.expectEvicted(pod)
 

@@ -28,7 +28,7 @@ func (s *session) hostOptions(state *store.Store) (host.Options, error) {
 		Boot:    func() (pxe.Options, error) { return configured(c.BootServices()) },
 		BootURL: func() (string, error) { return configured(c.BootURL()) },
 		Unknown: c.DHCP.Admission(), GivesAddresses: c.DHCP.Mode == settings.ModeServer,
-		Delivery: delivery, Power: c.Power.Limits(), Budgets: c.Budgets.Limits(),
+		Delivery: delivery, Kexec: c.Talos.Kexec, Power: c.Power.Limits(), Budgets: c.Budgets.Limits(),
 		Upgrades: host.Upgrades{
 			Config: c.Upgrade, Factory: c.Assets.Factory, Releases: filepath.Join(c.Assets.Cache, "versions.json"), Holder: controllerName(c),
 			FactoryClient: c.Assets.Client(), Backup: c.Backups(), SettingsFile: settings.Absolute(s.configFile()),

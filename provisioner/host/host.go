@@ -50,8 +50,9 @@ type Options struct {
 	// Unknown says how DHCP answers machines that are not in the inventory.
 	Unknown dhcp.Admission
 
-	// Delivery, Power and Budgets are for the controller.
+	// Delivery, Kexec, Power and Budgets are for the controller.
 	Delivery install.Delivery
+	Kexec    bool
 	Power    install.Power
 	Budgets  install.Budgets
 	Upgrades Upgrades
@@ -132,7 +133,7 @@ func (h *Host) Controller(i install.Inventory, onEvent func(store.Event)) (*inst
 	}
 	o := h.opts
 	return install.New(install.Options{
-		Inventory: i, Site: o.Site, Store: o.Store, Delivery: o.Delivery, Power: o.Power, Budgets: o.Budgets, BootURL: bootURL,
+		Inventory: i, Site: o.Site, Store: o.Store, Delivery: o.Delivery, Kexec: o.Kexec, Power: o.Power, Budgets: o.Budgets, BootURL: bootURL,
 		Dial: h.dial, Outlets: o.Outlets, Prober: talos.Prober{}, Leases: h.leases(), OnEvent: o.Metrics.Events(onEvent), Log: o.Log,
 	})
 }

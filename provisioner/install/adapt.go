@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/jobs/vip"
@@ -17,8 +18,10 @@ type wholeAdmin struct {
 	Admin
 	componentReader
 	configReader
+	corrector
 	etcdReader
 	hostDataLister
+	installerReader
 	kubeconfigSource
 	linkLister
 	memberLister
@@ -35,6 +38,8 @@ func adaptAdmin(a Admin) wholeAdmin {
 		Admin:            a,
 		componentReader:  adapt.Or[componentReader](a, absent{}),
 		configReader:     adapt.Or[configReader](a, absent{}),
+		corrector:        adapt.Or[corrector](a, absent{}),
+		installerReader:  adapt.Or[installerReader](a, absent{}),
 		etcdReader:       adapt.Or[etcdReader](a, absent{}),
 		hostDataLister:   adapt.Or[hostDataLister](a, absent{}),
 		kubeconfigSource: adapt.Or[kubeconfigSource](a, absent{}),
@@ -70,6 +75,17 @@ func adaptConfigs(c Configs) diskOriginReader { return adapt.Or[diskOriginReader
 
 type diskOriginReader interface {
 	DiskOrigin(inventory.Node) string
+}
+
+// corrector has the calls for a node that has never been Ready.
+type corrector interface {
+	HasFile(ctx context.Context, host, path string) (bool, error)
+	Reconfigure(ctx context.Context, host string, data []byte, mode talos.ApplyMode, undoAfter time.Duration) error
+	Reboot(ctx context.Context, host string, mode talos.RebootMode) error
+}
+
+type installerReader interface {
+	InstallerFailure(ctx context.Context, host string) (output string, failures int, err error)
 }
 
 type etcdReader interface {
@@ -149,4 +165,14 @@ func (absent) Configs(context.Context, string) (active, stored []byte, err error
 }
 func (absent) Hardware(context.Context, string) (canonical.Hardware, error) {
 	return canonical.Hardware{}, errors.ErrUnsupported
+}
+func (absent) HasFile(context.Context, string, string) (bool, error) {
+	return false, errors.ErrUnsupported
+}
+func (absent) Reboot(context.Context, string, talos.RebootMode) error { return errors.ErrUnsupported }
+func (absent) Reconfigure(context.Context, string, []byte, talos.ApplyMode, time.Duration) error {
+	return errors.ErrUnsupported
+}
+func (absent) InstallerFailure(context.Context, string) (output string, failures int, err error) {
+	return "", 0, errors.ErrUnsupported
 }

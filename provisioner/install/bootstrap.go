@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/restore"
@@ -244,12 +243,10 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 
 // notWaiting says why the etcd of a control plane neither waits for a bootstrap nor has members.
 func notWaiting(n inventory.Node, r talos.Running) string {
-	if slices.ContainsFunc(r.Unmet, func(unmet string) bool { return strings.HasPrefix(unmet, "time: ") }) {
-		server := "its NTP server"
-		if n.NTP != "" {
-			server = "the NTP server " + n.NTP + " (`ntp`)"
+	for _, unmet := range r.Unmet {
+		if reason, isTime := strings.CutPrefix(unmet, "time: "); isTime {
+			return fmt.Sprintf("etcd on control plane %s is waiting for time sync: %s; `ntp` in the inventory sets another server", n.Name, reason)
 		}
-		return fmt.Sprintf("etcd on control plane %s is waiting for time sync: the node cannot reach %s", n.Name, server)
 	}
 	return fmt.Sprintf("etcd on control plane %s is %q, neither waiting for a bootstrap nor a member: %s", n.Name, r.Etcd.State, cmp.Or(r.Etcd.Message, "Talos reports no details"))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/restore"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // PlanEtcd is the bootstrap of an empty etcd. The run still has to prove that no control plane has one.
@@ -90,8 +91,10 @@ func (p PlanNode) installsControlPlane() bool { return p.startsEmpty() && p.conf
 // showsEtcd reports whether the node is an etcd member or registered in Kubernetes, as it only is in a cluster that has had an etcd.
 func (p PlanNode) showsEtcd() bool {
 	m := p.configured
-	return m != nil && m.System == observation.Configured && (m.Running.Kubernetes.Registered || m.Running.Etcd.State == "Running")
+	return m != nil && m.System == observation.Configured && showsEtcd(m.Running)
 }
+
+func showsEtcd(r talos.Running) bool { return r.Kubernetes.Registered || r.Etcd.State == "Running" }
 
 // findEarlierEtcd says what shows that the cluster has had an etcd, or returns "". The error is that of the backup storage.
 func (c *Controller) findEarlierEtcd(ctx context.Context, plan Plan) (evidence string, err error) {

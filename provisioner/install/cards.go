@@ -70,7 +70,7 @@ func (c *Controller) checkArgs(p PlanNode) *Failure {
 		added = wipeArg
 	}
 	if err == nil {
-		_, err = commandline.InScript(args + " " + added)
+		_, err = commandline.InScript(installArgs(args, c.opts.Kexec) + " " + added)
 	}
 	if err != nil {
 		return failed(CauseArguments, "%w", err)

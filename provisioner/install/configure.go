@@ -65,6 +65,10 @@ func configure(ctx context.Context, n *node) (transition, error) {
 		message += ", a mirror of " + strings.Join(disk.Members, " and ")
 	}
 	message += replaces
+	n.installing = beginInstalling(ctx, n, disk, disks)
+	for _, warning := range warnOfBootDisks(disk, disks) {
+		message += "; warning: " + warning
+	}
 	if len(warnings) > 0 {
 		message += "; warning: of the NICs in its config, " + strings.Join(warnings, " and ")
 	}

@@ -118,6 +118,8 @@ type Options struct {
 	Outlets *outlet.Set
 	// Delivery is how machine configs reach their nodes. Empty means DeliverByAPI.
 	Delivery Delivery
+	// Kexec waives the proof that the firmware boots a new installation (I28).
+	Kexec bool
 	// Site is the value of SiteLabel of the nodes that this controller works on. Empty means all
 	// nodes.
 	Site    string

@@ -115,7 +115,7 @@ func (n *node) direct(r httpboot.Request) httpboot.Answer {
 		return local(id, err.Error())
 	}
 	install := httpboot.Answer{
-		Kind: httpboot.Install, Node: id, Schematic: n.SchematicID, Version: n.TalosVersion, Args: args, SecureBoot: n.SecureBoot,
+		Kind: httpboot.Install, Node: id, Schematic: n.SchematicID, Version: n.TalosVersion, Args: installArgs(args, n.c.opts.Kexec || n.bootedOver), SecureBoot: n.SecureBoot,
 		ConfigToken: n.currentToken(), Reason: "it is armed: " + record.State,
 	}
 	stage := stageOf(r)

@@ -101,6 +101,9 @@ func (v verdict) failure(refusal *approval.Refusal) *Failure {
 
 // works reports whether the plan wipes a node that does work, or did when an interrupted run began with it.
 func (p PlanNode) works() bool {
+	if p.beforeEtcd {
+		return false
+	}
 	return p.Reinstall && (p.Action == ActionInstall && p.configured != nil || p.Action == ActionResume && (p.configured != nil || p.record.FormerSystem != ""))
 }
 
@@ -136,7 +139,7 @@ func (n *node) leavesEtcd() bool {
 // needsGuards reports whether a step would take a working node away. One that has left etcd must go on.
 func (n *node) needsGuards(m *observation.Machine, action preflight.Action) bool {
 	leftEtcd := n.leavesEtcd() && m.Etcd.Member == observation.No
-	return action == preflight.Reinstall && m.RunsConfig() && !n.down() && !leftEtcd && n.c.current().Guards != nil
+	return action == preflight.Reinstall && m.RunsConfig() && !n.down() && !leftEtcd && !n.beforeEtcd && n.c.current().Guards != nil
 }
 
 // askGuards returns what the guards say about a step now. As in a rollout, the checks are not repeated after the drain,

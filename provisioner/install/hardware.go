@@ -91,6 +91,7 @@ func (c *Controller) judgeInstallDisk(p PlanNode, disks []talos.Disk) PlanNode {
 		return p.refuse(c.withDiskHint(p.node, disks, held(CauseInstallDisk, "%w", err)))
 	case err == nil:
 		p.InstallDisk = describeDisk(disk, disks)
+		p.Warnings = append(p.Warnings, warnOfBootDisks(disk, disks)...)
 		if _, reason := diskinfo.Classify(disk); reason != "" && !disk.Virtual && slices.ContainsFunc(disks, isLocal) {
 			p.Warnings = append(p.Warnings, "its install disk "+disk.DevPath+" "+reason)
 		}

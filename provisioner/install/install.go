@@ -93,6 +93,9 @@ func (n *node) lookInstalled(ctx context.Context) (transition, error) {
 			n.noteSighting(sighting{cause: CauseWrongPKI, hint: certificateHint, what: running.Err.Error()})
 		}
 	}
+	if err := tellSilentInstall(n); err != nil {
+		return transition{}, err
+	}
 	if n.IP == "" && time.Since(n.searched) >= searchPolls*n.c.opts.PollInterval {
 		n.searched = time.Now()
 		m, err := n.observe(ctx, observation.Target{})
@@ -106,6 +109,17 @@ func (n *node) lookInstalled(ctx context.Context) (transition, error) {
 	return n.lookAtFormerHost(ctx)
 }
 
+// tellSilentInstall says once what may keep a node from answering after its config.
+func tellSilentInstall(n *node) error {
+	since := n.snapshot().Since
+	if n.toldSilentInstall || time.Since(latest(since, n.lastSighting.at)) < silenceInterval {
+		return nil
+	}
+	n.toldSilentInstall = true
+	deadline := since.Add(n.c.budgets().InstallTimeout).UTC().Format(time.TimeOnly + " MST")
+	return n.tell(fmt.Sprintf("no response for %s: waiting until %s for its POST and its boot from the disk%s", silenceInterval, deadline, describeBootDisks(n.installing)))
+}
+
 // searchPolls is after how many PollIntervals a node without an ip is looked for everywhere again.
 const searchPolls = 10
 
@@ -114,7 +128,16 @@ const certificateHint = "Talos lists the node's addresses in its certificate, ex
 
 // judgeInstalled decides by what the node reports to an administrator.
 func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Running) (transition, error) {
+	if n.endingBoot != "" && cmp.Or(running.BootID, n.endingBoot) == n.endingBoot {
+		return transition{}, nil
+	}
+	if n.correction != nil {
+		return transition{}, sendCorrection(ctx, n, host, running)
+	}
 	if waits := notInstalled(running); waits != "" {
+		if err := watchInstaller(ctx, n, host); err != nil {
+			return transition{}, err
+		}
 		if n.waiting.crashes = running.Crashes; len(running.Crashes) > 0 {
 			n.noteSighting(sighting{what: n.waiting.withCrashes(waits)})
 			return transition{}, n.tellWaiting(waits)
@@ -124,6 +147,7 @@ func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Ru
 		}
 		return transition{}, nil
 	}
+	n.installer.output = ""
 	if n.isFormer(running) {
 		return transition{}, failed(CauseNotInstalled, "at %s it runs the installation that was to be wiped; nothing new was installed", host)
 	}
@@ -135,11 +159,15 @@ func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Ru
 	if differs != "" {
 		return transition{}, failed(CauseInstalledDiffers, "it is installed, but does not match the inventory: %s", differs)
 	}
+	through, err := proveFirmwareBoot(ctx, n, host, running)
+	if err != nil || !through {
+		return transition{}, err
+	}
 	if err := n.leaveNetworkBoot(ctx); err != nil {
 		return transition{}, err
 	}
 	n.rememberAddress(host, running.Version)
-	return transition{State: Installed, Message: fmt.Sprintf("Talos %s runs from %s at %s", running.Version, running.SystemDisk, host)}, nil
+	return transition{State: Installed, Message: fmt.Sprintf("Talos %s runs from %s at %s", running.Version, running.SystemDisk, host) + describeUnprovenBoot(n)}, nil
 }
 
 // notInstalled says why an installation is not complete, or returns "". Since Talos 1.13, the API
@@ -290,10 +318,21 @@ func (n *node) installFailed(ctx context.Context) (transition, error) {
 	switch {
 	case seen.cause != "" && last == seen.what: // otherwise it has been silent since, and may be elsewhere
 		return transition{}, &Failure{Cause: seen.cause, Err: fmt.Errorf("after %s: %s", timeout, last), Hint: seen.hint}
-	case n.observed().returned:
-		return transition{}, failed(CauseNetworkAgain, "it booted from the network again after its install, and never responded from its disk in %s", timeout)
-	case seen.what != "":
+	case n.installer.output != "":
+		return transition{}, installerFailed(n)
+	case seen.what != "" && last == seen.what && !n.observed().returned:
 		return transition{}, failed(CauseNotInstalled, "after %s: %s%s", timeout, last, n.lastWords(ctx))
 	}
-	return transition{}, failed(CauseNotInstalled, "it accepted its machine config and was unreachable for %s", timeout)
+	disks := describeBootDisks(n.installing)
+	f := failed(CauseNotInstalled, "it accepted its machine config and was unreachable for %s%s", timeout, disks)
+	otherwise := "if it is Talos, the screen shows what it lacks, such as its network or its installer image: fix that, and run `" + reinstallCommand(n.Node, Request{}) + "`"
+	switch {
+	case n.observed().returned:
+		f = failed(CauseNetworkAgain, "it booted from the network again after its install, and never responded from its disk in %s%s", timeout, disks)
+		otherwise = "to keep the network first, give the node a localBoot that its firmware understands"
+	case seen.what != "":
+		f = failed(CauseNotInstalled, "after %s: %s%s", timeout, last, disks)
+	}
+	f.Hint = adviseBootOrder(n) + "; " + otherwise
+	return transition{}, f
 }

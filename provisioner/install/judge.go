@@ -231,7 +231,8 @@ func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Req
 		return p.refuse(f)
 	}
 	r := m.Record
-	installing := State(r.State) == Configured || State(r.State) == Failed && Cause(r.Cause) == CauseNotInstalled
+	neverCameUp := State(r.State) == Failed && slices.Contains([]Cause{CauseNotInstalled, CauseNetworkAgain}, Cause(r.Cause))
+	installing := State(r.State) == Configured || neverCameUp
 	switch {
 	case p.installedBy == "":
 	case installing && p.Until.Installs():
@@ -306,7 +307,7 @@ func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 // consentOf returns what a request allows for a node.
 func (c *Controller) consentOf(p PlanNode, request Request) preflight.Consent {
 	return preflight.Consent{
-		Installation: p.installation(), Volumes: request.WipeVolumes, DataLoss: request.AcceptDataLoss,
+		Installation: p.installation(), Volumes: request.WipeVolumes, DataLoss: request.AcceptDataLoss || p.beforeEtcd,
 		OtherDisks: p.Reinstall && c.canSweep(p.node, p.Until), InUse: request.risksUse(),
 	}
 }

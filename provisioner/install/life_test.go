@@ -216,7 +216,7 @@ func etcdOf(facts identity.Facts, waiting bool) talos.Running {
 // withoutTime returns a control plane that does not reach its time server.
 func withoutTime(facts identity.Facts) talos.Running {
 	r := etcdOf(facts, false)
-	r.Unmet = []string{"time: time is not synced", "services: etcd not running"}
+	r.Unmet = []string{"time: time is not synced with 10.40.0.8", "services: etcd not running"}
 	r.Etcd.State, r.Etcd.Message = "Waiting", "Waiting for time sync"
 	return r
 }
@@ -389,7 +389,7 @@ func TestI6EtcdIsBootstrappedOnlyWhenEveryControlPlaneIsKnownToHaveNone(t *testi
 		"both wait":                                {Installed, stepNone, true, waiting, false, "", 1},
 		"the other is a member":                    {Installed, stepNone, true, etcdOf(board2, false), true, "", 0},
 		"the other is in no known state":           {Installed, stepNone, true, etcdOf(board2, false), false, "neither waiting", 0},
-		"the other has no time":                    {Installed, stepNone, true, withoutTime(board2), false, "node-2 is waiting for time sync: the node cannot reach the NTP server 10.40.0.9 (`ntp`)", 0},
+		"the other has no time":                    {Installed, stepNone, true, withoutTime(board2), false, "node-2 is waiting for time sync: time is not synced with 10.40.0.8", 0},
 		"the other tells what it waits for":        {Installed, stepNone, true, talos.Running{Reached: true, Etcd: talos.Etcd{State: "Waiting", Message: "Waiting for network"}}, false, "Waiting for network", 0},
 		"the other is silent":                      {Installed, stepNone, true, silent, false, "does not respond", 0},
 		"the other boots":                          {Booting, stepNone, false, silent, false, "is still Booting", 0},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/internal/safety/preflight"
@@ -41,6 +42,8 @@ type node struct {
 	manual bool
 	// foundEmpty means that the plan found the machine in maintenance.
 	foundEmpty bool
+	// beforeEtcd is as in the plan.
+	beforeEtcd bool
 	// plannedHost is where the plan found it, or looked for it.
 	plannedHost string
 	// bootedOver means that BootOver boots the node. Its installation stays, and it gets no config.
@@ -91,6 +94,13 @@ type node struct {
 	recording    recording
 	waiting      waiting
 	configsSent  int
+	// installing is stored with its machine, and may be nil. correction is nil once it is sent.
+	installing        *record.Installing
+	correction        *correction
+	installer         installerWatch
+	toldSilentInstall bool
+	// endingBoot is the ID of the boot that this process has told to end.
+	endingBoot   string
 	lastSighting sighting
 	otherAddress otherAddress
 	searched     time.Time // when it was last looked for at all addresses
@@ -106,7 +116,11 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 	n := &node{
 		Node: p.node, c: c, run: r, args: p.KernelArgs, goal: p.Until, defaultGoal: p.defaultGoal, config: p.config, admin: c.adminOf(p.node),
 		manual: p.Manual, reinstall: p.Reinstall, controlPlane: p.role == observation.ControlPlane, foundEmpty: p.empty, plannedHost: p.host,
-		machine: known.Find(p.node, p.Facts), notify: make(chan struct{}, 1),
+		machine: known.Find(p.node, p.Facts), notify: make(chan struct{}, 1), beforeEtcd: p.beforeEtcd,
+	}
+	n.installing = installingOn(n.machine)
+	if n.installing != nil {
+		n.correction = p.correction
 	}
 	if p.Action != ActionHold && p.Action != ActionFail { // nothing was learnt about nodes that are left alone
 		n.machineRecord = n.machine.Adopt(p.Facts, time.Now())
@@ -193,6 +207,10 @@ func (n *node) storePlanned(p PlanNode) error {
 	case ActionHold, ActionFail:
 		return n.giveUp(p.failure) // it does not count for --max-failures, because the person who confirmed the plan saw it
 	case ActionResume:
+		if n.correction != nil {
+			n.amend(func(r *store.Node) { r.Since = time.Now() })
+			return n.saveTransition(transition{State: p.state, Message: p.Reason})
+		}
 		return n.commit(func(*store.Node) {}, "run resumed: ")
 	case ActionInstall:
 		// Another controller may have installed it since the plan was made, also under another name
@@ -236,6 +254,9 @@ func (n *node) Enter(ctx context.Context, t transition) error {
 		return err
 	}
 	n.endBoot(ctx, t.State)
+	if n.State().InFlight() && t.State == Configured { // it has fetched its config
+		n.installing = &record.Installing{}
+	}
 	if t.State != n.State() && t.State.Rank() >= Booting.Rank() { // the machine itself has asked or answered
 		n.notePower(bmc.On)
 	}
@@ -356,6 +377,7 @@ func (n *node) changedMachine(r store.Node) []store.Machine {
 	}
 	next := n.machineRecord
 	next.ConfiguredBy, next.LastPowerOn = r.ConfiguredBy, r.LastPowerOn
+	next.Installing = installingAt(n, r)
 	switch state := State(r.State); {
 	case state == Maintenance:
 		next.Address, next.Role = "", ""

@@ -79,6 +79,11 @@ func (n *node) check(ctx context.Context, action preflight.Action) (*observation
 	case m.RunsConfig() && m.Conflict == "" && action != preflight.Wipe:
 		n.noteInstallation()
 	}
+	if n.beforeEtcd && showsEtcd(m.Running) && action == preflight.Reinstall {
+		f := held(CauseEtcd, "it was not wiped, because its cluster has got an etcd since the plan")
+		f.Hint = "review and confirm a new plan: " + reinstallCommand(n.Node, Request{})
+		return nil, f
+	}
 	n.controlPlane = n.controlPlane || m.Role == observation.ControlPlane
 	if action != preflight.Reinstall || m.System != observation.Configured {
 		return m, nil
@@ -183,8 +188,8 @@ func (n *node) consent(m *observation.Machine) preflight.Consent {
 }
 
 // acceptsDataLoss reports whether the node may be wiped without a look at etcd. A machine in maintenance
-// is no member.
-func (n *node) acceptsDataLoss() bool { return n.run.AcceptDataLoss || n.foundEmpty }
+// is no member, nor is one that waits for the first bootstrap.
+func (n *node) acceptsDataLoss() bool { return n.run.AcceptDataLoss || n.foundEmpty || n.beforeEtcd }
 
 // noteInstallation notes that the run has met a configured Talos on the machine (I2, I11).
 func (n *node) noteInstallation() {

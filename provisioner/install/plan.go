@@ -32,7 +32,7 @@ const (
 	ActionInstall   Action = "install"   // arm, power cycle, boot and confirm it
 	ActionResume    Action = "resume"    // continue an interrupted run, and do not repeat its power cycle
 	ActionConfigure Action = "configure" // it is in maintenance and confirmed, and gets its machine config or a wipe of its data disks without a power cycle
-	ActionFollow    Action = "follow"    // it has this cluster's config, and the run only waits for it
+	ActionFollow    Action = "follow"    // it has this cluster's config; the run waits for it, and sends a changed config if it has never been Ready
 	ActionDone      Action = "done"      // it is confirmed and already where the run would take it
 	ActionSkip      Action = "skip"      // it is not part of the run
 	ActionHold      Action = "hold"      // it is left alone for safety (I1, I2)
@@ -97,6 +97,10 @@ type PlanNode struct {
 	defaultGoal bool
 	// config is the machine config, if the goal needs one.
 	config machineconfig.Config
+	// correction is nil unless the node gets that config in place of the one that it runs.
+	correction *correction
+	// beforeEtcd means that the installation to be wiped still waits for the first etcd of its cluster.
+	beforeEtcd bool
 	// talosFacts are what the Talos at host reported about its machine.
 	talosFacts identity.Facts
 	// hardware is nil unless the plan confirmed the node in maintenance.
@@ -171,6 +175,9 @@ func (p Plan) Digest() string {
 	for _, n := range p.Nodes {
 		_, _ = fmt.Fprintf(sum, "%q %q %q %q %q %q %q %q %q %q %t %t %q\n", n.node.ID(), n.Action, n.Until, n.Cause, n.BMC, n.Facts, n.TalosVersion, n.SchematicID, n.Arch, n.KernelArgs, n.Reinstall, n.SecureBoot, n.config.Digest())
 		_, _ = fmt.Fprintf(sum, "%t %q %q\n", n.MayBeInUse, n.Destroys, n.installation())
+		if n.correction != nil {
+			_, _ = fmt.Fprintf(sum, "%q %t\n", n.correction.changes, n.correction.reboots)
+		}
 		if n.DataWipe != nil {
 			_, _ = fmt.Fprintf(sum, "%#v\n", *n.DataWipe)
 		}
@@ -258,6 +265,7 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 	if err := group.Wait(); err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
+	judgeCorrections(ctx, c, &plan, known)
 	c.judgeJoining(ctx, &plan, known)
 	c.judgeGuards(ctx, &plan, known)
 	if plan.cluster, err = c.registry().Identify(request.Cluster); err != nil {

@@ -82,6 +82,7 @@ func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.M
 	if refusal != nil {
 		return p.refuse(refusal)
 	}
+	p.beforeEtcd = awaitsFirstEtcd(ctx, c, m)
 	m.Declared, p.InstallDisk = declaredVolumes(p.config.Data()), m.InstallDisk
 	if p = p.permitted(m, preflight.Reinstall, c.consentOf(p, request)); p.failure != nil {
 		return p
@@ -103,10 +104,15 @@ func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.M
 	case m.Role == observation.UnknownRole:
 		p.Warnings = append(p.Warnings, "its role is unknown, so it may be a control plane, and etcd was not checked")
 	case m.Role == observation.Worker:
+	case p.beforeEtcd:
+		reason = append(reason, "its cluster has never had an etcd")
 	case request.AcceptDataLoss:
 		reason = append(reason, "its copy of the cluster's data is lost, as --accept-data-loss allows")
 	default:
 		reason = append(reason, "it is removed from etcd first, and the other control planes wait for it")
+	}
+	if request.WipeDataDisks == "" {
+		p.Warnings = append(p.Warnings, warnOfSurvivingBootDisks(m)...)
 	}
 	p.Warnings = append(p.Warnings, c.vipWarnings(ctx, m, !request.AcceptDataLoss)...)
 	if unknown != "" {

@@ -92,6 +92,8 @@ func (n *node) knownMACs() []string {
 const (
 	otherServerHint = "look for its MAC in the log of your DHCP server, which must name this host and the boot file; check that its port is in that network, " +
 		"that its BIOS has network boot enabled, and that this host's firewall allows TFTP (UDP port 69) and HTTP"
+	ipxeHint = "iPXE was downloaded, and never requested its script: it may have crashed or found no link, or Secure Boot has refused it; " +
+		"update the NIC's firmware, or put another build of iPXE into ipxeDir; if its screen shows a connection error, check that the firewall allows HTTP"
 	firmwareHint = `if the console shows "Direct firmware load" or no link, the image lacks the driver or firmware of its NIC: ` +
 		"add that extension, such as siderolabs/bnx2-bnx2x, to its schematic"
 )
@@ -106,6 +108,8 @@ func (n *node) bootHint(cause Cause) string {
 		hint = otherServerHint
 	case cause == CauseNoDHCP && othersHeard:
 		hint = bootPortHint
+	case cause == CauseNoScript && n.observed().stage == stageBinary && last.Class != dhcp.ClassIPXE:
+		hint = ipxeHint
 	case cause == CauseNoScript && heard && n.observed().tftp == "":
 		hint = cmp.Or(last.advise(n.observed().stage), hint)
 	case cause == CauseKernelNeverCameUp && (!heard || last.Class != dhcp.ClassPlain):

@@ -20,8 +20,11 @@ import (
 // versionsTimeout is how long a plan waits for the control planes to tell their versions.
 const versionsTimeout = 5 * time.Second
 
-// getsConfig reports whether a run would begin to install the node with a machine config.
+// getsConfig reports whether a run would begin to install the node with a machine config, or correct that.
 func (p PlanNode) getsConfig() bool {
+	if p.correction != nil {
+		return p.failure == nil
+	}
 	return (p.Action == ActionInstall || p.Action == ActionConfigure) && p.config.Data() != nil
 }
 
@@ -129,6 +132,7 @@ func (c *Controller) stayingControlPlanes(plan Plan, known *machines.Known) (sta
 	observer := c.observer(known)
 	for _, n := range c.current().of(plan.Cluster) {
 		switch p := planned[n.Name]; {
+		case p.correction != nil:
 		case p.configured != nil:
 			if p.role == observation.ControlPlane && (!p.Reinstall || p.failure != nil) {
 				staying = append(staying, nodeAt{n, p.host})

@@ -266,3 +266,19 @@ func (a worldAdmin) Effects(ctx context.Context, host string) (talos.Effects, er
 func (worldAdmin) ProbeResolver(context.Context, string, time.Duration) error { return nil }
 func (worldAdmin) SandboxImage(context.Context, string) (string, error)       { return "pause", nil }
 func (worldAdmin) FailureCauses(context.Context, string) ([]string, error)    { return nil, nil }
+
+// HasFile knows no pods, so only the state and etcd's data tell that a node has worked.
+func (a worldAdmin) HasFile(ctx context.Context, host, path string) (bool, error) {
+	return read(ctx, a, host, func(m *machine, _ *cluster) bool { return path == etcdData && m.system.member != 0 })
+}
+
+func (worldAdmin) InstallerFailure(context.Context, string) (output string, failures int, err error) {
+	return "", 0, nil
+}
+
+func (a worldAdmin) Reconfigure(ctx context.Context, host string, data []byte, _ talos.ApplyMode, _ time.Duration) error {
+	return a.change(ctx, host, func(m *machine, _ *cluster) error {
+		m.system.config = data
+		return nil
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 
@@ -28,6 +29,8 @@ type Machine struct {
 	// ConfiguredBy is the run that gave the machine its config, or found it with one. It is empty
 	// after the machine was seen in maintenance (I2).
 	ConfiguredBy string `json:"configuredBy,omitempty"`
+	// Installing is nil if the machine has been Ready, or if its past is unknown.
+	Installing *record.Installing `json:"installing,omitempty"`
 	// Address and Role are where its installation last answered, and as what. They may be empty.
 	Address string `json:"address,omitempty"`
 	Role    string `json:"role,omitempty"`

@@ -91,9 +91,21 @@ func (r *Running) readStatus(ctx context.Context, c *session) error {
 	spec := machine.TypedSpec()
 	r.Stage, r.Ready, r.StatusChanged = spec.Stage.String(), spec.Status.Ready, machine.Metadata().Updated()
 	for _, unmet := range spec.Status.UnmetConditions {
+		if unmet.Name == "time" {
+			unmet.Reason += describeTimeServers(ctx, c)
+		}
 		r.Unmet = append(r.Unmet, unmet.Name+": "+unmet.Reason)
 	}
 	return nil
+}
+
+// describeTimeServers names those that the node uses, which may come from its config, its command line or DHCP.
+func describeTimeServers(ctx context.Context, c *session) string {
+	status, err := safe.StateGetByID[*network.TimeServerStatus](ctx, c.COSI, network.TimeServerID)
+	if err != nil || len(status.TypedSpec().NTPServers) == 0 {
+		return ""
+	}
+	return " with " + strings.Join(status.TypedSpec().NTPServers, " or ")
 }
 
 func (r *Running) readHostname(ctx context.Context, c *session) error {

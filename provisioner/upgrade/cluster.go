@@ -46,6 +46,8 @@ type Member struct {
 	HeldHint string
 	// Installed is true if the state knows that its machine has had a config of this cluster.
 	Installed bool
+	// Installing is true if the node has not been seen Ready since its installation.
+	Installing bool
 }
 
 // HeldFinding says why a member with Held is left alone.

@@ -77,7 +77,7 @@ func checkConvergence(p planner, m Machine, n *PlanNode) []Finding {
 		case f.Code == verdict.Retrying, kind.Version == kinds.KubernetesVersion: // all nodes move together
 			all[i].Blocks = ScopeRun
 		case kind.Configures && len(p.Machines) > 1:
-			all[i].Hint += repairAlone(m.Name)
+			all[i].Hint += repairAlone(m)
 		}
 	}
 	if disrupts && m.Running.Reached && m.Running.Err != nil && !m.repair && !p.NoHealth { // I14

@@ -79,8 +79,11 @@ func checkRepair(p planner, m Machine, _ *PlanNode) []Finding {
 }
 
 // repairAlone completes the hint for a node that the gates keep from its new config.
-func repairAlone(node string) string {
-	return "; if its config is the cause, repair it alone with `provision config apply --cluster NAME --node " + node + "`"
+func repairAlone(m Machine) string {
+	if m.Installing {
+		return "; it was never seen Ready, so send its config with `provision install --cluster NAME`"
+	}
+	return "; if its config is the cause, repair it alone with `provision config apply --cluster NAME --node " + m.Name + "`"
 }
 
 // allowRepairs turns the findings about health into notes if the plan begins with a repair. Otherwise it says how to ask for one.
@@ -92,7 +95,7 @@ func (p planner) allowRepairs(plan *Plan) {
 			switch {
 			case i < 0:
 			case len(n.Keys) > 0:
-				n.Findings[i].Hint += repairAlone(n.Node)
+				n.Findings[i].Hint += repairAlone(n.machine)
 			case p.Software == SoftwareTalos && len(n.Stops) > 0:
 				n.Findings[i].Hint += "; if its Talos version is the cause, upgrade it alone with `provision upgrade --cluster NAME --node " + n.Node + " --to " + p.Target.String() + "`"
 			}

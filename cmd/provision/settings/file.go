@@ -138,6 +138,9 @@ type Talos struct {
 	// Delivery is how machine configs reach their nodes. With `api` they are applied in maintenance mode, and with
 	// `url` Talos fetches them with a one-time token.
 	Delivery string `yaml:"delivery"`
+	// Kexec lets Talos start a new installation without the firmware. That saves one POST, but a wrong boot order then only shows
+	// after a power cut.
+	Kexec bool `yaml:"kexec"`
 }
 
 // Default returns the configuration without a file.

@@ -35,13 +35,13 @@ func TestAKeyWithoutACommentIsAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	read := func(comment string) ([]key, error) {
-		source := "package settings\ntype Talos struct {\n" + comment + "\nDelivery string\n}\n"
+		source := "package settings\ntype Talos struct {\n" + comment + "\nDelivery string\n// Kexec is a shortcut.\nKexec bool\n}\n"
 		if err := os.WriteFile(filepath.Join(folder, "a.go"), []byte(source), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return keysOf(root, "talos.", reflect.ValueOf(settings.Talos{Delivery: "api"}))
 	}
-	want := []key{{"talos.delivery", "api", "The way of a config."}}
+	want := []key{{"talos.delivery", "api", "The way of a config."}, {"talos.kexec", "false", "A shortcut."}}
 	if got, err := read("// Delivery is the way\n// of a config."); err != nil || !slices.Equal(got, want) {
 		t.Errorf("keys %v, error %v, want %v", got, err, want)
 	}

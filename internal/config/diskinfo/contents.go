@@ -62,3 +62,11 @@ func FindHolder(d talos.Disk, all []talos.Disk, except string) *HeldError {
 	}
 	return &HeldError{holders[0], UniqueNames(members, all)}
 }
+
+// MayBoot reports whether a disk has what looks like an EFI system partition or a BIOS boot partition. Talos does not report
+// a boot sector.
+func MayBoot(d talos.Disk) bool {
+	return slices.ContainsFunc(d.Signatures, func(s talos.Signature) bool {
+		return s.Format == "vfat" || strings.HasPrefix(strings.ToLower(s.Label), "bios")
+	})
+}

@@ -5,6 +5,7 @@ package observation
 
 import (
 	"errors"
+	"reflect"
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
@@ -224,7 +225,10 @@ func Note(s *store.Store, by string, observed ...*Machine) error {
 		if m.System == Configured && m.Running.Role != "" {
 			next.Role = m.Running.Role
 		}
-		if next.ConfiguredBy != stored.ConfiguredBy || next.Address != stored.Address || next.Role != stored.Role {
+		if m.Running.Kubernetes.Ready {
+			next.Installing = nil
+		}
+		if !reflect.DeepEqual(next, stored) {
 			changed = append(changed, next)
 		}
 	}

@@ -17,7 +17,11 @@ import (
 func (u *Upgrade) noteNew(ctx context.Context) {
 	var met []*observation.Machine
 	for _, n := range u.live.Nodes() {
-		if m := u.live.Machine(n); m != nil && m.RunsConfig() && (m.Known.Installed() == "" || m.Rejoined) {
+		m := u.live.Machine(n)
+		if m == nil || !m.RunsConfig() {
+			continue
+		}
+		if m.Known.Installed() == "" || m.Rejoined || m.Known.Installing != nil {
 			met = append(met, m)
 		}
 	}

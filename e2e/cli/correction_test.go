@@ -1,0 +1,124 @@
+package cli_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+const (
+	siteTimeServer = "ntp.site.example"
+	timePatch      = "machine: {time: {servers: [" + siteTimeServer + "]}}\n"
+)
+
+// newSiteWithoutTime returns installed nodes that wait for a public time server, which their site blocks.
+func newSiteWithoutTime(t *testing.T, cluster fleet.Cluster) upgradeSite {
+	t.Helper()
+	s := upgradeSite{t, newClusters(t, func(m *fleet.Machine) { m.Faults.OnlyTimeServer = siteTimeServer }, cluster)}
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosconfig:", "configPatches: [../../p.yaml]\ntalosconfig:")
+	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
+	put(t, s.Fleet, "p.yaml", "machine: {time: {servers: [ntp.public.example]}}\n")
+	s.provision("install", "--yes", "--until", "installed").says(t, exitDone)
+	return s
+}
+
+func TestACorrectedConfigReachesNodesThatHaveNeverBeenReady(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		patch string
+		boots []string
+	}{
+		"at once":       {timePatch, []string{"network", "disk"}},
+		"with a reboot": {strings.Replace(timePatch, "{", "{env: {no_proxy: a}, ", 1), []string{"network", "disk", "disk"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSiteWithoutTime(t, fleet.Cluster{Name: "prod", ControlPlanes: 3, Workers: 1})
+			put(t, s.Fleet, "p.yaml", tc.patch)
+			s.provision("plan").says(t, exitDone, "machine.time.servers")
+			s.provision("config", "apply", "--dry-run").says(t, exitRefused, "`provision install --cluster prod`")
+			s.provision("install", "--yes").says(t, exitDone)
+			s.provision("config", "diff").says(t, exitDone)
+			for _, m := range s.Machines() {
+				wantBootSources(t, m, tc.boots...)
+			}
+		})
+	}
+}
+
+func TestI8AnInterruptedInstallationContinuesWithTheCorrectedConfig(t *testing.T) {
+	t.Parallel()
+	s := newSiteWithoutTime(t, singleNode)
+	run := startProcessOn(t, s.Fleet, "prod")
+	run.await("the server that the node uses", func(e store.Event) bool {
+		return e.Previous == e.State && strings.Contains(e.Message, "ntp.public.example")
+	})
+	if err := run.cmd.Process.Signal(syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	run.end()
+	put(t, s.Fleet, "p.yaml", timePatch)
+	s.provision("install", "--yes").says(t, exitDone)
+	wantBootSources(t, s.machine("node-01"), "network", "disk")
+}
+
+func TestI14InstallSendsNoConfigToANodeThatMayHaveWorked(t *testing.T) {
+	t.Parallel()
+	for name, obscure := range map[string]func(upgradeSite) error{
+		"the state is lost": func(s upgradeSite) error { return os.RemoveAll(filepath.Join(folderOf(s.Fleet), "state")) },
+		"a pod has run": func(s upgradeSite) error {
+			return s.machine("node-01").Disk.Update(func(d *talosnode.DiskState) { d.HostFiles = []string{"/var/lib/cni/results"} })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSiteWithoutTime(t, singleNode)
+			if err := obscure(s); err != nil {
+				t.Fatal(err)
+			}
+			put(t, s.Fleet, "p.yaml", timePatch)
+			edit(t, s.Fleet, "provision.yaml", "readyTimeout: 2m", "readyTimeout: 1s")
+			s.provision("install", "--yes").says(t, exitFailed, "provision config apply")
+			s.provision("install", "--yes", "--reinstall", "node-01").says(t, exitRefused, "--accept-data-loss")
+			if sent := s.sentTo(siteTimeServer); sent != nil {
+				t.Errorf("%q got the changed config", sent)
+			}
+		})
+	}
+}
+
+func TestAClusterThatHasNeverHadAnEtcdIsReinstalledWithoutAcceptingDataLoss(t *testing.T) {
+	t.Parallel()
+	s := newSiteWithoutTime(t, fleet.Cluster{Name: "prod", ControlPlanes: 3})
+	put(t, s.Fleet, "p.yaml", timePatch)
+	s.provision("install", "--yes", "--reinstall", "node-01,node-02,node-03").says(t, exitDone)
+	wantBootSources(t, s.machine("node-03"), "network", "disk", "network", "network", "disk")
+}
+
+func TestTheFirstFailureOfAnInstallerIsQuoted(t *testing.T) {
+	t.Parallel()
+	const reason = "failed to write GPT: input/output error"
+	s := upgradeSite{t, newClusters(t, func(m *fleet.Machine) { m.Faults.InstallerError = reason }, singleNode)}
+	run := startProcessOn(t, s.Fleet, "prod")
+	run.await("the installer's error", func(e store.Event) bool { return e.State == "Configured" && strings.Contains(e.Message, reason) })
+	if err := run.cmd.Process.Signal(syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	run.end()
+
+	edit(t, s.Fleet, "provision.yaml", "installTimeout: 2m", "installTimeout: 1s")
+	_, last := provisionCluster(t, s.Fleet, "prod")
+	failure := last["node-01"]
+	if !strings.Contains(failure.Error, reason) || strings.Contains(failure.Hint, "registry") {
+		t.Fatalf("want the installer's error, and no advice on pulling it: %+v", failure)
+	}
+	edit(t, s.Fleet, "provision.yaml", "installTimeout: 1s", "installTimeout: 2m")
+	s.machine("node-01").Faults.InstallerError = ""
+	provision(t, append(printedCommands(failure.Hint)[0], "--yes", "--config", s.ConfigFile())...).says(t, exitDone)
+}

@@ -1,0 +1,152 @@
+package install
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/talos-provision/provision/internal/config/drift"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// correction is a changed machine config for a node that has never been Ready.
+type correction struct {
+	config  machineconfig.Config
+	changes string
+	reboots bool
+}
+
+// judgeCorrections compares the config of each node that the run would only wait for with that of the inventory.
+func judgeCorrections(ctx context.Context, c *Controller, plan *Plan, known *machines.Known) {
+	clusterIsNew := sync.OnceValue(func() bool { return hasNeverWorked(ctx, c, plan.Cluster, known) })
+	var comparing errgroup.Group
+	comparing.SetLimit(fitParallel)
+	for i, p := range plan.Nodes {
+		resumesWaiting := p.Action == ActionResume && State(p.record.State).Rank() >= Configured.Rank()
+		waits := p.Action == ActionFollow || resumesWaiting
+		responds := p.configured != nil && p.configured.System == observation.Configured
+		if waits && responds && p.Until.needsAccess() && p.config.Data() != nil {
+			comparing.Go(func() error {
+				plan.Nodes[i] = judgeCorrection(ctx, c.adminOf(p.node), p, clusterIsNew)
+				return nil
+			})
+		}
+	}
+	_ = comparing.Wait() // a failure is in the plan of its node
+}
+
+func judgeCorrection(ctx context.Context, admin wholeAdmin, p PlanNode, clusterIsNew func() bool) PlanNode {
+	m := p.configured
+	isNew := isNeverReady(ctx, admin, m)
+	if isNew && mayHaveFile(ctx, admin, m.Host, etcdData) {
+		isNew = clusterIsNew()
+	}
+	found, err := drift.Of(ctx, admin, m.Host, p.node, p.config)
+	switch {
+	case err != nil && isNew:
+		p.Warnings = append(p.Warnings, fmt.Sprintf("it keeps its machine config, which cannot be compared with the inventory: %v", err))
+	case err != nil:
+	case isNew:
+		return planCorrection(ctx, admin, p, found)
+	case len(found.Keys) > 0:
+		p.Warnings = append(p.Warnings, fmt.Sprintf("it may have been in service, so only `provision config apply --cluster %s --node %s` sends its changed machine config", p.Cluster, p.Node))
+	}
+	return p
+}
+
+func planCorrection(ctx context.Context, admin wholeAdmin, p PlanNode, found drift.Node) PlanNode {
+	if obstacle := findCorrectionObstacle(p, found); obstacle != "" {
+		f := held(CauseMachineConfig, "it has never been Ready, and its changed machine config needs a new installation: %s", obstacle)
+		f.Hint = "undo that change, or run `" + reinstallCommand(p.node, Request{}) + "`"
+		return p.refuse(f)
+	}
+	changes := make([]string, 0, len(found.Keys)+1)
+	for _, key := range found.Keys {
+		changes = append(changes, key.String())
+	}
+	if !maps.Equal(found.Active.Images(), p.config.Images()) {
+		changes = append(changes, "the images of Kubernetes changed")
+	}
+	if len(changes) == 0 {
+		return p
+	}
+	config, err := p.config.ForCard(p.node, found.Active.CardMAC())
+	if err != nil {
+		return p.refuse(failed(CauseMachineConfig, "%w", err))
+	}
+	links, err := admin.Links(ctx, p.host)
+	if err != nil {
+		return p.refuse(failed(CauseTalos, "read the links of the machine at %s: %w", p.host, err))
+	}
+	warnings, err := config.CheckLinks(p.node.IP, links)
+	if err != nil {
+		return p.refuse(&Failure{Cause: CauseMachineConfig, Err: err, Hint: cardsHint})
+	}
+	p.Warnings = append(p.Warnings, warnings...)
+	p.correction = &correction{config: config, changes: strings.Join(changes, ", "), reboots: found.NeedsReboot()}
+	p.state = Configured // no control plane bootstraps meanwhile
+	p.Reason = "has never been Ready, and gets its changed machine config: " + p.correction.changes
+	if p.correction.reboots {
+		p.Reason += "; it reboots for that"
+	}
+	return p
+}
+
+// findCorrectionObstacle says why a node cannot take a changed config, or returns "".
+func findCorrectionObstacle(p PlanNode, found drift.Node) string {
+	running := p.configured.Running
+	has := found.Active.Install()
+	wants := p.config.Install()
+	keepsDisk := has.Disk == wants.Disk && has.Match == wants.Match && maps.Equal(has.Selector, wants.Selector)
+	switch {
+	case found.Refusal != "":
+		return found.Refusal
+	case found.NewHost != "":
+		return "its address changes to " + found.NewHost
+	case running.Kubernetes.Registered && len(found.Breaks()) > 0:
+		return "it has joined Kubernetes with another " + strings.Join(found.Breaks(), " and ")
+	case running.SystemDisk != "" && running.Install.Done():
+		return ""
+	case !keepsDisk: // only maintenance mode has the checks before a disk is written
+		return "its install disk changes"
+	case has.Image != wants.Image:
+		return "its installer image changes"
+	case found.NeedsReboot():
+		return "it needs a reboot, and still runs from memory"
+	}
+	return ""
+}
+
+// sendCorrection sends the config of the plan. After an interruption, the next plan finds what is left to do (I8).
+func sendCorrection(ctx context.Context, n *node, host string, running talos.Running) error {
+	planned := n.correction
+	n.correction = nil
+	if mayHaveWorked(ctx, n.admin, host, running) {
+		f := held(CauseConfigured, "it may have become Ready since the plan, so it has not got its changed machine config")
+		f.Hint = "send that with `provision config apply --cluster " + n.Cluster + "`"
+		return f
+	}
+	if err := permitChange(ctx, n); err != nil {
+		return err
+	}
+	mode := talos.ApplyNow
+	if planned.reboots {
+		mode = talos.ApplyStaged
+	}
+	err := n.admin.Reconfigure(ctx, host, planned.config.Data(), mode, 0)
+	if err != nil {
+		return refusedConfig(ctx, "send its changed machine config", err)
+	}
+	message := "accepted its changed machine config: " + planned.changes
+	if planned.reboots {
+		return rebootNewNode(ctx, n, host, running, message+"; rebooting it")
+	}
+	return n.tell(message)
+}

@@ -1,0 +1,162 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/config/diskinfo"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// A node is installed when its firmware has booted the installation (I28). Talos would start that by kexec, and never
+// writes the boot order.
+
+// noKexecArg makes Talos reboot through the firmware. The installer does not pass it on to the installed system.
+const noKexecArg = "sysctl.kernel.kexec_load_disabled=1"
+
+// installArgs returns the command line of a network boot from which Talos may be installed.
+func installArgs(args string, kexec bool) string {
+	if kexec {
+		return args
+	}
+	return args + " " + noKexecArg
+}
+
+// beginInstalling describes the installation that a node in maintenance is about to get.
+func beginInstalling(ctx context.Context, n *node, disk talos.Disk, all []talos.Disk) *record.Installing {
+	cmdline := n.c.opts.Prober.Probe(ctx, n.host()).Cmdline
+	disabled := slices.Contains(strings.Fields(cmdline), noKexecArg)
+	if cmdline == "" { // before Talos 1.11
+		disabled = takesArguments(n.Node)
+	}
+	return &record.Installing{
+		Disk: describeDisk(disk, all), OtherBootDisks: describeDisks(findOtherBootDisks(disk, all), all),
+		MayKexec: !disabled && !disk.System && !n.c.opts.Kexec,
+	}
+}
+
+func findOtherBootDisks(install talos.Disk, all []talos.Disk) (others []talos.Disk) {
+	own := append([]string{install.DevPath}, install.Members...)
+	for _, path := range diskinfo.OtherPaths(install, all) {
+		own = append(own, path.DevPath)
+	}
+	for _, d := range all {
+		isDrive := !d.Virtual && !d.CDROM && !d.ReadOnly
+		if isDrive && !d.System && !slices.Contains(own, d.DevPath) && diskinfo.MayBoot(d) {
+			others = append(others, d)
+		}
+	}
+	return others
+}
+
+func describeDisks(disks, all []talos.Disk) string {
+	names := make([]string, 0, len(disks))
+	for _, d := range disks {
+		names = append(names, describeDisk(d, all))
+	}
+	return strings.Join(names, " and ")
+}
+
+// warnOfBootDisks returns the warning, if any, about disks that the firmware may prefer to the install disk.
+func warnOfBootDisks(install talos.Disk, all []talos.Disk) []string {
+	others := findOtherBootDisks(install, all)
+	if others == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("its firmware may boot the system on %s: make sure that %s comes first in its boot order",
+		describeDisks(others, all), describeDisk(install, all))}
+}
+
+// warnOfSurvivingBootDisks is warnOfBootDisks for a reinstallation, which wipes the old system disk.
+func warnOfSurvivingBootDisks(m *observation.Machine) []string {
+	target := slices.IndexFunc(m.Disks, func(d talos.Disk) bool { return d.DevPath == m.InstallDisk })
+	if target < 0 {
+		return nil
+	}
+	surviving := slices.DeleteFunc(slices.Clone(m.Disks), func(d talos.Disk) bool {
+		return d.DevPath == m.SystemDisk && d.DevPath != m.InstallDisk
+	})
+	return warnOfBootDisks(m.Disks[target], surviving)
+}
+
+// describeBootDisks continues the reason why a node has not come up from its disk.
+func describeBootDisks(i *record.Installing) string {
+	if i == nil || i.OtherBootDisks == "" {
+		return ""
+	}
+	return "; its firmware may have booted the system on " + i.OtherBootDisks
+}
+
+// adviseBootOrder is the remedy for a node that has not come up from its disk.
+func adviseBootOrder(n *node) string {
+	disk := cmp.Or(cmp.Or(n.installing, &record.Installing{}).Disk, "the install disk")
+	look := fmt.Sprintf("see what it has booted with `provision console %s --cluster %s`", n.Name, n.Cluster)
+	restart := fmt.Sprintf("run `provision bmc power cycle --cluster %s --node %s`", n.Cluster, n.Name)
+	if n.manual {
+		look = "see on its screen what it has booted"
+	}
+	if n.manual || n.BMC.NeverOff {
+		restart = "restart it"
+	}
+	return fmt.Sprintf("%s; if that is not Talos, put %s first in the firmware's boot order, %s, and continue with `provision install --cluster %s`",
+		look, disk, restart, n.Cluster)
+}
+
+// proveFirmwareBoot reboots an installed node that may have come up by kexec, as from virtual media. It reports whether the
+// node is through.
+func proveFirmwareBoot(ctx context.Context, n *node, host string, running talos.Running) (through bool, err error) {
+	i := n.installing
+	if i == nil || !i.MayKexec {
+		return true, nil
+	}
+	rebooted := i.RebootedFrom != "" && running.BootID != "" && running.BootID != i.RebootedFrom
+	if rebooted || running.Container || n.c.opts.Kexec {
+		i.MayKexec = false
+		return true, nil
+	}
+	// It may join etcd at any moment, and a second member that never returns would end the quorum (I13).
+	joinsEtcd := n.config.ControlPlane() && n.run.approval().Etcd == nil
+	if joinsEtcd || running.BootID == "" || mayHaveWorked(ctx, n.admin, host, running) {
+		return true, nil
+	}
+	return false, rebootNewNode(ctx, n, host, running, "rebooting it, to verify that its firmware boots the installation")
+}
+
+// rebootNewNode reboots a node that has never been Ready.
+func rebootNewNode(ctx context.Context, n *node, host string, running talos.Running, message string) error {
+	if err := n.leaveNetworkBoot(ctx); err != nil {
+		return err
+	}
+	if err := permitChange(ctx, n); err != nil {
+		return err
+	}
+	n.installing.RebootedFrom = running.BootID
+	if err := n.tell(message); err != nil {
+		return err
+	}
+	mode := talos.RebootPowercycle
+	if n.c.opts.Kexec {
+		mode = talos.RebootDefault
+	}
+	err := n.admin.Reboot(ctx, host, mode)
+	if err != nil && !errors.Is(err, talos.ErrOutcomeUnknown) {
+		return failed(CauseTalos, "reboot it: %w", err)
+	}
+	n.endingBoot = running.BootID
+	n.noteSighting(sighting{what: "it was told to reboot"})
+	return nil
+}
+
+// describeUnprovenBoot continues the message of a node that could not be rebooted safely.
+func describeUnprovenBoot(n *node) string {
+	if n.installing == nil || !n.installing.MayKexec {
+		return ""
+	}
+	return fmt.Sprintf("; it is not verified that its firmware boots it: check that with `provision reboot --cluster %s --node %s --powercycle`", n.Cluster, n.Name)
+}

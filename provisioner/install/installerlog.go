@@ -1,0 +1,51 @@
+package install
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+const (
+	// logPolls is after how many polls the kernel log is read again. Talos 1.13 reboots soon after a failed installer.
+	logPolls = 3
+	// installerRetries is how many more failures end the wait, because Talos 1.14 retries for ever.
+	installerRetries = 2
+)
+
+// installerWatch is what the kernel log of a node has shown of its installer.
+type installerWatch struct {
+	read time.Time
+	// output is empty unless the newest attempt has failed.
+	output string
+	// firstFailure is the number of the first failure that this run has seen.
+	firstFailure int
+}
+
+// watchInstaller reports the first failure of a node's installer at once, and fails the node if it repeats.
+func watchInstaller(ctx context.Context, n *node, host string) error {
+	w := &n.installer
+	if time.Since(w.read) < logPolls*n.c.opts.PollInterval {
+		return nil
+	}
+	w.read = time.Now()
+	output, failures, unread := n.admin.InstallerFailure(ctx, host)
+	if unread == nil {
+		w.output = output
+	}
+	switch {
+	case output == "":
+	case w.firstFailure == 0:
+		w.firstFailure = failures
+		return n.tell("its installer has failed: " + output)
+	case failures >= w.firstFailure+installerRetries:
+		return installerFailed(n)
+	}
+	return nil
+}
+
+func installerFailed(n *node) *Failure {
+	f := failed(CauseNotInstalled, "its installer has failed: %s", n.installer.output)
+	f.Hint = fmt.Sprintf("fix what the installer reports, or choose another install disk; then run `%s`", reinstallCommand(n.Node, Request{}))
+	return f
+}

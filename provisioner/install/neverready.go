@@ -1,0 +1,87 @@
+package install
+
+import (
+	"context"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// A node that has never been Ready has no work that a rollout's gates would protect. Both the state and the node must say
+// so, because it may have become Ready while no run was looking (I14).
+
+const (
+	// cniCache is created on EPHEMERAL when the first pod gets its network (containernetworking/cni, libcni/api.go).
+	cniCache = "/var/lib/cni"
+	// etcdData is created when etcd starts for the first time.
+	etcdData = constants.EtcdDataPath + "/member"
+)
+
+// installingOn returns a copy of the unfinished installation of a machine, or nil.
+func installingOn(machine machines.Found) *record.Installing {
+	if machine.Installing == nil || machine.Doubt() != "" {
+		return nil
+	}
+	return new(*machine.Installing)
+}
+
+// installingAt returns what to store about the node's installation together with a record.
+func installingAt(n *node, r store.Node) *record.Installing {
+	isEmpty := State(r.State) == Maintenance && step(r.Step) != stepApplying
+	if n.installing == nil || isEmpty || State(r.State) == Ready {
+		return nil
+	}
+	return new(*n.installing)
+}
+
+func mayHaveFile(ctx context.Context, admin wholeAdmin, host, path string) bool {
+	has, err := admin.HasFile(ctx, host, path)
+	return has || err != nil
+}
+
+func mayHaveWorked(ctx context.Context, admin wholeAdmin, host string, running talos.Running) bool {
+	return running.Kubernetes.Ready || notReady(running) == "" || mayHaveFile(ctx, admin, host, cniCache)
+}
+
+func isNeverReady(ctx context.Context, admin wholeAdmin, m *observation.Machine) bool {
+	return m.System == observation.Configured && installingOn(m.Known) != nil && !mayHaveWorked(ctx, admin, m.Host, m.Running)
+}
+
+// hasNeverWorked reports whether no node of a cluster has been Ready. Only then may the members of its etcd restart together.
+func hasNeverWorked(ctx context.Context, c *Controller, cluster string, known *machines.Known) bool {
+	nodes := c.current().of(cluster)
+	targets := make([]observation.Target, 0, len(nodes))
+	for _, n := range nodes {
+		targets = append(targets, observation.Target{Node: n, NoBMC: true})
+	}
+	observed, err := c.observer(known).Observe(ctx, targets...)
+	for _, m := range observed {
+		isNewWorker := m.System == observation.Silent && m.Role == observation.Worker && m.Known.Installed() == ""
+		if m.System != observation.Maintenance && !isNewWorker && !isNeverReady(ctx, c.adminOf(m.Node), m) {
+			return false
+		}
+	}
+	return err == nil
+}
+
+// awaitsFirstEtcd reports whether a node still waits for the bootstrap of its cluster, so that its wipe takes nothing from that.
+func awaitsFirstEtcd(ctx context.Context, c *Controller, m *observation.Machine) bool {
+	admin := c.adminOf(m.Node)
+	if showsEtcd(m.Running) || m.Etcd.Member == observation.Yes || !isNeverReady(ctx, admin, m) {
+		return false
+	}
+	cluster, err := c.registry().Identify(m.Node.Cluster)
+	return err == nil && cluster.EtcdSince.IsZero() && !mayHaveFile(ctx, admin, m.Host, etcdData)
+}
+
+// permitChange returns the failure for a node that has been held or swapped since the plan (I15).
+func permitChange(ctx context.Context, n *node) error {
+	_, err := n.preflight(ctx, preflight.Adopt)
+	return err
+}
