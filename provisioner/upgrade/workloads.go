@@ -144,8 +144,10 @@ func (r *Runner) redactorFor(ctx context.Context, host string) func(string) stri
 
 // planDowntime names the workloads that no order of nodes can keep available.
 func (r *Runner) planDowntime(ctx context.Context, plan Plan) []Finding {
-	if plan.Has(ActionResume) { // the pods that its drain has evicted would count as lost
-		return nil
+	for _, p := range plan.with(ActionResume) {
+		if k := p.machine.Kubernetes; k != nil && k.Unschedulable { // the pods that its drain has evicted would count as lost
+			return nil
+		}
 	}
 	var down []string
 	for _, p := range plan.with(ActionUpgrade) {

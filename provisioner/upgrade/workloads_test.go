@@ -281,3 +281,21 @@ func TestAPlanWithRebootsNamesDowntimeInAShortNote(t *testing.T) {
 		})
 	}
 }
+
+func TestThePlanAfterAFailedWorkloadStillNamesDowntime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d, o := newDatabase(t)
+		o.Configs = configsOf(d.world, "/new")
+		first := d.boxes["w-1"].active()
+		d.crashes = func(b *box) bool { return b.active() != first }
+		if _, _, err := applyPlan(d.world, o); d.records["w-1"].Verdict != upgrade.VerdictWorkloads {
+			t.Fatalf("the first node has not failed for its workload: %v", err)
+		}
+		o.Continue = true
+		plan, _, _ := applyPlan(d.world, o)
+		if !plan.Has(upgrade.ActionResume) || findingOf(plan, upgrade.CodeDowntime).Text == "" {
+			t.Errorf("want a resumed node and a note on downtime: %+v", plan)
+		}
+	})
+}

@@ -118,7 +118,8 @@ func (s Suspension) Blocker() Blocker {
 	if s.Restoring {
 		b.Hint, b.Command = "finish its etcd restore first", wording.Command("provision", "cluster", "restore", s.Cluster)
 	} else if s.Kind != "" {
-		b.Hint = "a commit that no longer asks any node for the stopped " + cmp.Or(rollout.Of(s.Kind).Version, "config values") + " also ends this"
+		b.Hint = "a running daemon ends this by itself once the inventory no longer asks any node for the stopped " +
+			cmp.Or(rollout.Of(s.Kind).Version, "config values") + "; without one, resume also after a revert"
 	}
 	return b
 }

@@ -83,7 +83,7 @@ func (c Comparison) Advise() string {
 	if c.Cordoned && first.Pod != "" && first.PodNode == "" {
 		advice = "the pod may need this node, which someone else has cordoned: `kubectl uncordon " + c.Node + "`"
 	}
-	return advice + "; to accept that this workload may go down on every node, run `" + first.SkipCommand() + "`"
+	return advice + "; to accept that this workload may go down on every node, in all rollouts until you remove the annotation, run `" + first.SkipCommand() + "`"
 }
 
 func joinFirst[T fmt.Stringer](items []T, most int, separator string) string {
