@@ -93,7 +93,7 @@ func (h *host) checkImage(ctx context.Context, ref assets.Ref) Finding {
 	case err == nil:
 		return ok(subject, "offered")
 	case errors.Is(err, context.DeadlineExceeded):
-		return warn(subject, "the factory has not responded yet; it builds an image on the first request", pullHint)
+		return warn(subject, "no response yet: "+err.Error(), "the factory builds an image on the first request, or a firewall drops the connection; "+pullHint)
 	case uncached == nil:
 		return warn(subject, err.Error(), "no action is needed while the file stays in the cache")
 	case notFound && slices.Contains(h.Schematics, ref.Schematic):

@@ -105,16 +105,11 @@ func (c *Cache) attempt(ctx context.Context, ref Ref, url string) (Info, error) 
 // file has changed, it asks for the whole file.
 func (c *Cache) request(ctx context.Context, out *download, url string) (*http.Response, error) {
 	for {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
+		header := http.Header{}
+		out.ask(header)
+		resp, err := get(ctx, c.opts.Client, url, header)
 		if err != nil {
 			return nil, err
-		}
-		// Without this header, net/http would unpack gzip answers and drop Content-Length.
-		req.Header.Set("Accept-Encoding", "identity")
-		out.ask(req.Header)
-		resp, err := c.opts.Client.Do(req)
-		if err != nil {
-			return nil, unreachable(err)
 		}
 		resumed := out.offset
 		usable, err := out.accept(resp, url)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -86,7 +87,7 @@ func withBroken(ctx context.Context, client *http.Client, factory, version strin
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 	defer cancel()
 	lists := func(path string) bool {
-		resp, err := send(ctx, client, http.MethodGet, factory+path)
+		resp, err := get(ctx, client, factory+path, nil)
 		if err != nil {
 			return false
 		}
@@ -101,35 +102,35 @@ func withBroken(ctx context.Context, client *http.Client, factory, version strin
 	return fmt.Errorf("%w; the factory has marked %s as broken, so choose another talosVersion", notFound, version)
 }
 
-func send(ctx context.Context, client *http.Client, method, url string) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, url, http.NoBody)
+// get sends the request of a download, and follows its redirects.
+func get(ctx context.Context, client *http.Client, url string, header http.Header) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return nil, err
 	}
+	maps.Copy(req.Header, header)
+	// Without this header, net/http would unpack gzip answers and drop Content-Length.
+	req.Header.Set("Accept-Encoding", "identity")
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, unreachable(nameRedirectHost(req.URL, err))
 	}
 	return resp, nil
 }
 
-// Probe asks a factory for a file without downloading it or registering its schematic. It returns the
-// error that a download would have, and whether that is a 404.
+// Probe begins the download of a file, without reading it or registering its schematic. It returns the
+// error that a download would have, and whether that is a 404. HEAD would prove less: the factory answers
+// it itself, and redirects only GET to its object store.
 func Probe(ctx context.Context, client *http.Client, factory string, ref Ref) (notFound bool, err error) {
 	factory = strings.TrimRight(factory, "/")
-	for _, method := range []string{http.MethodHead, http.MethodGet} { // only the second gets an explanation
-		var resp *http.Response
-		if resp, err = send(ctx, client, method, factory+"/image/"+ref.String()); err != nil {
-			return false, err
-		}
-		notFound, err = resp.StatusCode == http.StatusNotFound, checkResponse(resp, false)
-		_ = resp.Body.Close()
-		if err == nil {
-			return false, nil
-		}
+	resp, err := get(ctx, client, factory+"/image/"+ref.String(), nil)
+	if err != nil {
+		return false, err
 	}
-	if notFound {
-		err = withBroken(ctx, client, factory, ref.Version, err)
+	defer func() { _ = resp.Body.Close() }()
+	err = checkResponse(resp, false)
+	if resp.StatusCode == http.StatusNotFound {
+		return true, withBroken(ctx, client, factory, ref.Version, err)
 	}
-	return notFound, err
+	return false, err
 }

@@ -79,6 +79,20 @@ func guarded(client *http.Client) *http.Client {
 	return &guard
 }
 
+// nameRedirectHost adds the host of a failed request, if it is not the one that was asked. The rest of that URL may
+// have a signature.
+func nameRedirectHost(asked *url.URL, failure error) error {
+	var last *url.Error
+	if !errors.As(failure, &last) {
+		return failure
+	}
+	target, err := asked.Parse(last.URL)
+	if err == nil && target.Host != asked.Host {
+		return fmt.Errorf("follow the redirect to %s: %w", target.Host, last.Err)
+	}
+	return failure
+}
+
 func unreachable(err error) error {
 	// url.Error repeats the method and the URL, which the caller names already.
 	var wrapped *url.Error
