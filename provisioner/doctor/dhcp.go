@@ -32,7 +32,7 @@ func checkDHCP(ctx context.Context, h *host, name string) []Finding {
 	if err != nil || link.Flags&net.FlagUp == 0 || link.Flags&net.FlagLoopback != 0 {
 		return nil // the check of the interface reports this; nobody broadcasts on loopback
 	}
-	offers, err := h.discover(ctx, link)
+	offers, err := h.discover(ctx, link, clientSocket)
 	switch {
 	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES):
 		message := "could not look for another DHCP server: that needs root"
@@ -45,7 +45,27 @@ func checkDHCP(ctx context.Context, h *host, name string) []Finding {
 		return []Finding{warn(link.Name, fmt.Sprintf("could not look for another DHCP server: %v", err), "retry; see `ip -s link show "+link.Name+"`")}
 	}
 	offers = slices.DeleteFunc(offers, func(o offer) bool { return h.own(link, o.server) })
+	if h.hasLocalRival(ctx, link) {
+		local, err := h.discover(ctx, link, localClientSocket)
+		if err != nil {
+			return []Finding{warn(link.Name, fmt.Sprintf("could not ask the other DHCP server on this host: %v", err), "`ss -ulpn 'sport = :67'` shows that server")}
+		}
+		offers = append(offers, local...)
+	}
 	return h.judge(link.Name, offers)
+}
+
+// hasLocalRival reports whether another program of this host has the DHCP port on the link.
+func (h *host) hasLocalRival(ctx context.Context, link *net.Interface) bool {
+	h.binding.Lock()
+	defer h.binding.Unlock()
+	port := Port{Service: "DHCP", Network: "udp", Listen: netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ServerPort)}
+	holders := h.findHolders(port)
+	mayBeOurs := func(holder portHolder) bool { return !holder.visible || h.ours(holder.process) }
+	if len(holders) == 0 || slices.ContainsFunc(holders, mayBeOurs) {
+		return false
+	}
+	return errors.Is(h.bind(ctx, port, link.Name), unix.EADDRINUSE)
 }
 
 // own reports whether a server is this host, because a current run answers too.
@@ -114,8 +134,8 @@ func tidy(words []string) []string {
 
 // discover broadcasts two questions, one as an ordinary machine and one as PXE firmware, and
 // collects the offers.
-func (h *host) discover(ctx context.Context, link *net.Interface) ([]offer, error) {
-	conn, err := clientSocket(link.Name)
+func (h *host) discover(ctx context.Context, link *net.Interface, open func(link string) (net.PacketConn, error)) ([]offer, error) {
+	conn, err := open(link.Name)
 	if err != nil {
 		return nil, err
 	}

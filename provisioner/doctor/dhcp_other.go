@@ -9,3 +9,5 @@ import (
 )
 
 func clientSocket(string) (net.PacketConn, error) { return nil, platform.ErrNeedsLinux }
+
+func localClientSocket(link string) (net.PacketConn, error) { return clientSocket(link) }

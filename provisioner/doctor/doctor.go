@@ -52,7 +52,7 @@ const (
 
 // Port is a port for a boot service.
 type Port struct {
-	// Service is its name for people: DHCP, TFTP, HTTP.
+	// Service is DHCP, ProxyDHCP, TFTP or HTTP. The first two are bound to each of Options.Interfaces.
 	Service string
 	// Network is udp or tcp.
 	Network string
@@ -106,6 +106,9 @@ type host struct {
 	Options
 	proc    string // the path of /proc
 	sockets func(proc, network string) []socket
+	bind    func(ctx context.Context, p Port, device string) error
+
+	binding sync.Mutex // keeps one check from finding a port in use by another
 
 	mu    sync.Mutex
 	dates []clockSample
@@ -163,7 +166,7 @@ func newHost(o Options) *host {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	return &host{Options: o, proc: "/proc", sockets: sockets}
+	return &host{Options: o, proc: "/proc", sockets: sockets, bind: tryPort}
 }
 
 func named(check string, found []Finding) []Finding {

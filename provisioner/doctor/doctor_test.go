@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -112,6 +113,9 @@ func TestTheHolderOfAPortIsNamed(t *testing.T) {
 			t.Parallel()
 			h := newHost(Options{Ports: []Port{tc.port}})
 			h.proc = tc.proc
+			if tc.port.Listen.Port() != 0 {
+				h.bind = failBind(syscall.EADDRINUSE)
+			}
 			found := checkPorts(t.Context(), h)
 			sound(t, found)
 			if len(found) != 1 || found[0].Result != tc.want || !strings.Contains(found[0].Message, tc.says) {
@@ -129,6 +133,7 @@ func TestAHolderThatCannotBeSeenIsToldAsSuch(t *testing.T) {
 	}
 	h := newHost(Options{})
 	h.proc = proc
+	h.bind = failBind(syscall.EACCES)
 	f := h.checkPort(t.Context(), Port{Service: "TFTP", Network: "udp", Listen: netip.MustParseAddrPort("0.0.0.0:69")})
 	if f.Result != Fail || !strings.Contains(f.Hint, "as root") {
 		t.Errorf("%+v", f)

@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/talos-provision/provision/internal/util/dhcpsocket"
 )
 
 // ourName is this program's name. It is used to recognise a run that holds a port.
@@ -26,36 +30,84 @@ func checkPorts(ctx context.Context, h *host) []Finding {
 // one closes in between.
 const socketReads = 5
 
+// checkPort binds the port on each device on which the service would.
 func (h *host) checkPort(ctx context.Context, p Port) Finding {
+	h.binding.Lock()
+	defer h.binding.Unlock()
+	devices := []string{""}
+	if p.isDHCP() && len(h.Interfaces) > 0 {
+		devices = h.Interfaces
+	}
+	var finding Finding
+	for _, device := range devices {
+		finding = h.checkPortOn(ctx, p, device)
+		if finding.Result != OK {
+			break
+		}
+	}
+	return finding
+}
+
+func (p Port) isDHCP() bool { return p.Service == "DHCP" || p.Service == "ProxyDHCP" }
+
+func (h *host) checkPortOn(ctx context.Context, p Port, device string) Finding {
 	subject := fmt.Sprintf("%s %d/%s", p.Service, p.Listen.Port(), p.Network)
 	for range socketReads {
-		if finding, found := h.findHolder(subject, p); found {
-			return finding
+		err := h.bind(ctx, p, device)
+		inUse := errors.Is(err, unix.EADDRINUSE)
+		// The table of sockets lacks their devices, so it can only stand in for a bind on all of them.
+		tableDecides := errors.Is(err, os.ErrPermission) && device == ""
+		if inUse || tableDecides {
+			if holders := h.findHolders(p); len(holders) > 0 {
+				return h.judgeHolders(subject, p, holders)
+			}
 		}
-		if err := tryPort(ctx, p); !errors.Is(err, unix.EADDRINUSE) {
+		if !inUse {
 			return judgeBind(subject, p, err)
 		}
 	}
 	return fail(subject, "in use by a program that this host does not list", "stop it, or choose another port or address in provision.yaml")
 }
 
-// findHolder looks for the port in the kernel's table of sockets.
-func (h *host) findHolder(subject string, p Port) (_ Finding, found bool) {
+// portHolder has a socket at a port, on any device.
+type portHolder struct {
+	process
+	visible bool // this user can see the process
+	local   netip.AddrPort
+}
+
+// findHolders looks for the port in the kernel's table of sockets.
+func (h *host) findHolders(p Port) []portHolder {
+	var holders []portHolder
 	for _, s := range h.sockets(h.proc, p.Network) {
 		if s.local.Port() != p.Listen.Port() || !overlap(s.local.Addr(), p.Listen.Addr()) {
 			continue
 		}
-		holder, known := holderOf(h.proc, s.inode)
-		switch {
-		case known && h.ours(holder):
-			return ok(subject, fmt.Sprintf("in use by provision, process %d", holder.pid)), true
-		case known:
-			return fail(subject, fmt.Sprintf("in use by %s, process %d, at %s", holder.name, holder.pid, s.local),
-				fmt.Sprintf("stop it (`systemctl stop %s` if it is a service), or choose another port or address in provision.yaml", holder.name)), true
-		}
-		return fail(subject, fmt.Sprintf("in use by another program at %s; this user cannot see which one", s.local), "run provision doctor as root to see the process; one in another container is not visible from here"), true
+		owner, visible := holderOf(h.proc, s.inode)
+		holders = append(holders, portHolder{owner, visible, s.local})
 	}
-	return Finding{}, false
+	return holders
+}
+
+// judgeHolders explains a port that is in use.
+func (h *host) judgeHolders(subject string, p Port, holders []portHolder) Finding {
+	var names []string
+	for _, holder := range holders {
+		if h.ours(holder.process) {
+			return ok(subject, fmt.Sprintf("in use by provision, process %d", holder.pid))
+		}
+		if holder.visible {
+			names = append(names, fmt.Sprintf("%s, process %d, at %s", holder.name, holder.pid, holder.local))
+		}
+	}
+	if len(names) < len(holders) {
+		return fail(subject, fmt.Sprintf("in use by another program at %s; this user cannot see which one", holders[0].local), "run provision doctor as root to see the process; one in another container is not visible from here")
+	}
+	hint := fmt.Sprintf("stop it (`systemctl stop %s` if it is a service)", holders[0].name)
+	if len(holders) > 1 {
+		hint = fmt.Sprintf("stop the one that serves the provisioning network (`ss -lnp --%s 'sport = :%d'` shows their interfaces)", p.Network, p.Listen.Port())
+	}
+	return fail(subject, "in use by "+strings.Join(tidy(names), ", or by "), hint+", or choose another port or address in provision.yaml")
 }
 
 // ours reports whether the holder is another process of this program.
@@ -66,21 +118,23 @@ func (h *host) ours(holder process) bool {
 
 // tryPort opens the port for a moment. This shows whether this process may use it, which no table
 // does.
-func tryPort(ctx context.Context, p Port) error {
-	var config net.ListenConfig
-	var err error
-	if p.Network == "udp" {
-		var conn net.PacketConn
-		if conn, err = config.ListenPacket(ctx, "udp4", p.Listen.String()); err == nil {
-			err = conn.Close()
-		}
-	} else {
-		var listener net.Listener
-		if listener, err = config.Listen(ctx, "tcp", p.Listen.String()); err == nil {
-			err = listener.Close()
-		}
+func tryPort(ctx context.Context, p Port, device string) error {
+	opened, err := openPort(ctx, p, device)
+	if err != nil {
+		return err
 	}
-	return err
+	return opened.Close()
+}
+
+func openPort(ctx context.Context, p Port, device string) (io.Closer, error) {
+	var config net.ListenConfig
+	switch {
+	case p.isDHCP():
+		return dhcpsocket.Listen(ctx, p.Listen.String(), device)
+	case p.Network == "udp":
+		return config.ListenPacket(ctx, "udp4", p.Listen.String())
+	}
+	return config.Listen(ctx, "tcp", p.Listen.String())
 }
 
 // judgeBind explains the result of tryPort.
@@ -89,7 +143,9 @@ func judgeBind(subject string, p Port, err error) Finding {
 	case err == nil:
 		return ok(subject, "free")
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
-		return needsRoot(fail(subject, "free, but this user may not bind it", "run as root, or with CAP_NET_BIND_SERVICE and CAP_NET_RAW"), "open "+subject)
+		return needsRoot(fail(subject, "this user may not bind it", "run as root, or with CAP_NET_BIND_SERVICE and CAP_NET_RAW"), "open "+subject)
+	case errors.Is(err, unix.ENODEV):
+		return fail(subject, "its interface does not exist", "fix network.interface in provision.yaml; `ip -br link` lists this host's interfaces")
 	case errors.Is(err, unix.EADDRNOTAVAIL):
 		return fail(subject, fmt.Sprintf("no interface has the address %s", p.Listen.Addr()), "fix the listen address in provision.yaml; `ip -br address` lists this host's addresses")
 	}

@@ -6,15 +6,14 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"syscall"
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
+
+	"github.com/talos-provision/provision/internal/util/dhcpsocket"
 )
 
 const (
-	// receiveBuffer is large enough for a fleet that is switched on at once.
-	receiveBuffer = 4 << 20
 	// batchSize is how many packets one system call returns. Their leases share one write to the
 	// lease file.
 	batchSize = 64
@@ -23,16 +22,8 @@ const (
 	controlSize = 64
 )
 
-// openSocket binds the DHCP port without SO_REUSEADDR and SO_REUSEPORT. With them, a second server
-// would start without an error, and the kernel would distribute the relayed packets between the
-// two.
 func openSocket(ctx context.Context, address, device string) (*ipv4.PacketConn, netip.AddrPort, error) {
-	config := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {
-		var err error
-		controlErr := raw.Control(func(fd uintptr) { err = prepareSocket(int(fd), device) })
-		return errors.Join(controlErr, err)
-	}}
-	conn, err := config.ListenPacket(ctx, "udp4", address)
+	conn, err := dhcpsocket.Listen(ctx, address, device)
 	if err != nil {
 		return nil, netip.AddrPort{}, explainListen(address, device, err)
 	}

@@ -8,9 +8,7 @@ import (
 	"github.com/talos-provision/provision/internal/util/platform"
 )
 
-// The server needs the packet sockets of Linux, and its binding of a socket to a device.
-
-func prepareSocket(int, string) error { return platform.ErrNeedsLinux }
+// The server needs the packet sockets of Linux.
 
 func mayUseFrames() error { return platform.ErrNeedsLinux }
 
