@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,8 +60,12 @@ func (a *app) doctor(ctx context.Context) error {
 	}
 	options.Pool = s.bmcs
 	found, clusters := s.checkInventory(&options)
+	configuration := diagnosis(&s.config)
+	if configuration.Result == doctor.Fail {
+		configuration.Hint = cmp.Or(proposeInit(a), configuration.Hint)
+	}
 	a.meanwhile(func() string { return "still checking the network, the BMCs and the Image Factory" }, func() {
-		found = slices.Concat([]doctor.Finding{diagnosis(&s.config)}, found, doctor.Run(ctx, options), checkBackupStorage(ctx, &s.config, clusters))
+		found = slices.Concat([]doctor.Finding{configuration}, found, doctor.Run(ctx, options), checkBackupStorage(ctx, &s.config, clusters))
 	})
 	if err := ctx.Err(); err != nil {
 		return err

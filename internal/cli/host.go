@@ -25,8 +25,14 @@ func (s *session) hostOptions(state *store.Store) (host.Options, error) {
 	}
 	return host.Options{
 		Site: c.Site, Store: state, Shared: c.SharesState(),
-		Boot:    func() (pxe.Options, error) { return configured(c.BootServices()) },
-		BootURL: func() (string, error) { return configured(c.BootURL()) },
+		Boot: func() (pxe.Options, error) {
+			options, err := c.BootServices()
+			return configured(options, blameMissingSettings(s.app, err))
+		},
+		BootURL: func() (string, error) {
+			url, err := c.BootURL()
+			return configured(url, blameMissingSettings(s.app, err))
+		},
 		Unknown: c.DHCP.Admission(), GivesAddresses: c.DHCP.Mode == settings.ModeServer,
 		Delivery: delivery, Kexec: c.Talos.Kexec, Power: c.Power.Limits(), Budgets: c.Budgets.Limits(),
 		Upgrades: host.Upgrades{

@@ -61,7 +61,7 @@ func (a *app) serve(ctx context.Context) (err error) {
 		if named := a.nameSettingsFile(err.Error()); named != err.Error() {
 			return errors.New(named)
 		}
-		return err
+		return blameMissingSettings(a, err)
 	}
 	state, err := s.openState(ctx, need{duty: daemon.Boots})
 	if err != nil {

@@ -43,6 +43,7 @@ type setup struct {
 	cluster, bmcs string       // for the command that init shows at the end
 	attended      bool         // a person answers
 	fetchesIPXE   bool
+	found         existingInventory
 }
 
 func initCommand(a *app) *cobra.Command {
@@ -56,11 +57,13 @@ inventory's _defaults.yaml and editor schemas for both, keeps the password out o
 offers to fetch iPXE, runs doctor, and shows the next command. Each question has a
 flag. Without a terminal, init uses the flags and its proposals. It overwrites no file.
 
+An existing inventory stays as it is, and init only writes what is missing beside it.
+
 With --sops, the password is encrypted and belongs in git. It comes from the prompt,
 --bmc-password-file or BMC_PASSWORD. In a directory that has a provision.yaml, --sops only
 replaces the plain BMC passwords and secrets bundles with encrypted files of the same values.
 
-Exit status: 0 written; 2 an answer is missing or invalid; 3 a file exists.`,
+Exit status: 0 written; 2 an answer is missing or invalid; 3 provision.yaml or the password file exists.`,
 		Example: `  provision init
   provision init --sops
   provision init --interface eth1 --range 10.20.0.100-10.20.0.199 --bmc 10.99.0.0/28 --bmc-password-file bmc-password`,
@@ -101,10 +104,7 @@ Exit status: 0 written; 2 an answer is missing or invalid; 3 a file exists.`,
 					return err
 				}
 			}
-			if s.PasswordFile == "" {
-				say(a.out, "\nExport BMC_PASSWORD, and pass it on to a run with `sudo --preserve-env=BMC_PASSWORD`.\n")
-			}
-			return tell(a.out, "\nNext: %s\n", a.flags.propose("inventory discover", "--cluster", s.cluster, "--bmc", cmp.Or(s.bmcs, "FIRST-BMC,SECOND-BMC"), "--install", "--write"))
+			return s.printNextSteps(a.out, a.flags)
 		},
 	}
 	addQuestionFlags(c.Flags(), questions)
@@ -118,11 +118,19 @@ Exit status: 0 written; 2 an answer is missing or invalid; 3 a file exists.`,
 
 // askSetup has the questions answered. The password is encrypted last, because that may create a key and a rule.
 func (a *app) askSetup(ctx context.Context, s *setup, e *encryption, flags *pflag.FlagSet) error {
-	if err := cmp.Or(checkNewConfig(s.file), checkNew(filepath.Join(s.Inventory, "_defaults.yaml"))); err != nil { // before anybody answers in vain
+	if err := checkNewConfig(s.file); err != nil { // before anybody answers in vain
 		return err
 	}
+	found, err := readExistingInventory(s.Inventory)
+	if err != nil {
+		return usageError("%v", err)
+	}
+	s.found = found
 	if err := askQuestions(ctx, a, withSopsQuestion(a, e, questions), s, flags); err != nil {
 		return err
+	}
+	if s.hasCredentials() {
+		return s.keepCredentials(a.errOut, a.flags, e)
 	}
 	return s.encryptPassword(ctx, e)
 }
@@ -170,14 +178,18 @@ gateway: {{.Gateway}}
 {{- range $i, $server := .DNS}}
 dns{{$i}}: {{$server}}
 {{- end}}
-bmc:
+` + credentialsTemplate
+
+const credentialsTemplate = `bmc:
   username: {{yaml .Username}}
 {{- if .PasswordFile}}
   passwordFile: {{yaml .PasswordFile}}
 {{- else}}
   passwordEnv: BMC_PASSWORD
 {{- end}}
+{{- if not .VerifiesCertificates}}
   insecure: true # accepts any certificate; prefer pinning each BMC's fingerprint
+{{- end}}
 `
 
 // render fills in a template of a YAML file.
@@ -227,10 +239,11 @@ func (a *app) writeSetup(s *setup) error {
 	if err := errors.Join(errConfig, errDefaults, errSchemas, errPath); err != nil {
 		return err
 	}
-	files := append(slices.DeleteFunc(schemas, func(f setupFile) bool { return checkNew(f.path) != nil }),
-		setupFile{filepath.Join(s.Inventory, "_defaults.yaml"), schemaLine(toSchema) + defaults, 0o644},
-		setupFile{s.file, schemaLine(configSchemaFile) + config, 0o644}, // the last one, so that the other files exist if it exists
-	)
+	files := slices.DeleteFunc(schemas, func(f setupFile) bool { return checkNew(f.path) != nil })
+	if !s.found.hasDefaults {
+		files = append(files, setupFile{s.found.defaultsFile, schemaLine(toSchema) + defaults, 0o644})
+	}
+	files = append(files, setupFile{s.file, schemaLine(configSchemaFile) + config, 0o644}) // the last one, so that the other files exist if it exists
 	plain := s.plainCopy
 	if !s.encrypted {
 		plain = s.PasswordFile

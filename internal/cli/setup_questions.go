@@ -33,7 +33,7 @@ var questions = []question[setup]{
 	{
 		flag: "cluster", help: "name of the first cluster",
 		ask:     "What is the first cluster called?",
-		propose: func(*setup) string { return "k8s-prod" },
+		propose: likelyCluster,
 		set: func(s *setup, answer string) error {
 			if !clusterName.MatchString(answer) {
 				return fmt.Errorf("%q is not a valid cluster name: use one without spaces or slashes", answer)
@@ -44,7 +44,8 @@ var questions = []question[setup]{
 	},
 	{
 		flag: "bmc", help: "network or addresses of the servers' BMCs, such as 10.99.0.0/28",
-		ask: "Where are the servers' BMCs? (a network such as 10.99.0.0/28, or comma-separated addresses; leave it empty to name them later)",
+		ask:   "Where are the servers' BMCs? (a network such as 10.99.0.0/28, or comma-separated addresses; leave it empty to name them later)",
+		known: (*setup).hasBMCAddresses,
 		set: func(s *setup, answer string) error {
 			if !isPlain(answer, ":,[]") {
 				return fmt.Errorf("%q is neither a network nor a comma-separated list of addresses", answer)
@@ -55,7 +56,7 @@ var questions = []question[setup]{
 	},
 	{
 		flag: "bmc-username", help: "BMC username",
-		ask: "What is the BMC username?", propose: func(*setup) string { return "provisioner" },
+		ask: "What is the BMC username?", propose: func(*setup) string { return "provisioner" }, known: (*setup).hasCredentials,
 		set: func(s *setup, answer string) error {
 			if s.Username = answer; answer == "" {
 				return errors.New("the username is missing")
@@ -65,7 +66,8 @@ var questions = []question[setup]{
 	},
 	{
 		flag: "bmc-password-file", help: "file with the BMC password (default: the environment variable BMC_PASSWORD)",
-		ask: "What is the BMC password? (hidden, and saved to a file that only you can read; leave it empty to use the variable BMC_PASSWORD)",
+		ask:   "What is the BMC password? (hidden, and saved to a file that only you can read; leave it empty to use the variable BMC_PASSWORD)",
+		known: (*setup).hasCredentials,
 		set: func(s *setup, answer string) error {
 			s.PasswordFile = answer
 			return nil
