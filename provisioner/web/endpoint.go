@@ -71,7 +71,7 @@ func (e Endpoint) transport() (*http.Transport, error) {
 	}
 	if e.Socket != "" {
 		t.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return dialer.DialContext(ctx, "unix", e.Socket)
+			return dialSocket(ctx, dialer, e.Socket)
 		}
 		return t, nil
 	}

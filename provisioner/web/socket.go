@@ -61,18 +61,6 @@ func listenSocket(ctx context.Context, path string) (net.Listener, error) {
 	return listener, nil
 }
 
-// checkSocketFolder refuses a folder in which other users could replace the socket.
-func checkSocketFolder(folder string) error {
-	info, err := os.Stat(folder)
-	if err != nil {
-		return fmt.Errorf("check the socket directory: %w", err)
-	}
-	if mode := info.Mode(); mode.Perm()&0o022 != 0 && mode&fs.ModeSticky == 0 {
-		return fmt.Errorf("other users can write to the socket directory %s (%s): `chmod 700` it, or give another path", folder, mode)
-	}
-	return nil
-}
-
 // lockFolder lets one process at a time look for an old socket, so that none removes a socket that
 // another has just opened.
 func lockFolder(ctx context.Context, folder string) (unlock func(), err error) {

@@ -46,6 +46,8 @@ func (l *Lab) writeProgram(layer *layerWriter, name, tag string) error {
 		return layer.copyFile(file, filepath.Join(l.programs, "metrics", name))
 	case name == "app":
 		return layer.copyFile(file, filepath.Join(l.Files, name))
+	case name == daemonImage:
+		return l.writeDaemon(layer)
 	case name == "coredns":
 		return layer.copyFile(file, filepath.Join(l.programs, "coredns", name))
 	case name == "kubelet":
