@@ -82,6 +82,9 @@ jobs:
           epoch=$(git log -1 --format=%ct)
           echo "epoch=$epoch" >>"$GITHUB_OUTPUT"
           echo "created=$(date -u -d "@$epoch" +%Y-%m-%dT%H:%M:%SZ)" >>"$GITHUB_OUTPUT"
+      - name: Name the image in lower case, as registries require
+        id: image
+        run: echo "name=ghcr.io/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
       - id: push
         uses: docker/build-push-action@263435318d21b8e681c14492fe198d362a7d2c83 # v6.18.0
         env:
@@ -92,7 +95,7 @@ jobs:
           provenance: mode=max
           sbom: true
           outputs: type=image,push=true,rewrite-timestamp=true
-          tags: ghcr.io/${{ github.repository }}:${{ github.ref_name }}
+          tags: ${{ steps.image.outputs.name }}:${{ github.ref_name }}
           build-args: |
             VERSION=${{ github.ref_name }}
             REVISION=${{ github.sha }}
@@ -102,7 +105,7 @@ jobs:
             DEBIAN_IMAGE=${{ steps.pin.outputs.DEBIAN_IMAGE }}
       - uses: actions/attest-build-provenance@db473fddc028af60658334401dc6fa3ffd8669fd # v2
         with:
-          subject-name: ghcr.io/${{ github.repository }}
+          subject-name: ${{ steps.image.outputs.name }}
           subject-digest: ${{ steps.push.outputs.digest }}
           push-to-registry: true
   publish:

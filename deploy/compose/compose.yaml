@@ -13,7 +13,8 @@ services:
     cap_add: [NET_BIND_SERVICE, NET_RAW]
     # Do not set no-new-privileges: a non-root process would lose these two capabilities. The image
     # contains nothing else that could gain privileges.
-    env_file: [secrets.env]
+    # Without raw, Compose takes a $ in a password for a variable.
+    env_file: [{path: secrets.env, format: raw}]
     volumes:
       - {type: bind, source: ./config, target: /etc/provision, read_only: true, bind: {create_host_path: false}}
       - {type: volume, source: state, target: /var/lib/provision}
@@ -27,7 +28,8 @@ services:
       start_period: 30s
     # On shutdown, the daemon first completes any power cycles in progress.
     stop_grace_period: 15m
-    restart: unless-stopped
+    # With unless-stopped, a container that was sent SIGHUP stays down after the host reboots.
+    restart: always
     ulimits:
       nofile: {soft: 65536, hard: 65536}
     logging:

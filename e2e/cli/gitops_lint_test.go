@@ -27,7 +27,17 @@ func TestTheGitOpsExamplesAreLinted(t *testing.T) {
 	t.Parallel()
 	files := []string{filepath.Join(gitopsDir, "gitlab-ci.yml"), filepath.Join(gitopsDir, "github-actions.yml")}
 	lint(t, "yamllint", append([]string{"--strict", "-d", "{extends: default, rules: {line-length: {max: 140}, truthy: {check-keys: false}}}"}, files...)...)
-	lint(t, "go", "tool", "-modfile=../../tools/actionlint/go.mod", "actionlint", files[1])
+	const newerThanActionlint = `unexpected key "queue" for "concurrency" section` // https://github.com/rhysd/actionlint/issues/657
+	lint(t, "go", "tool", "-modfile=../../tools/actionlint/go.mod", "actionlint", "-ignore", newerThanActionlint, files[1])
+}
+
+func TestTheGitHubExampleQueuesThePlansOfAllPullRequests(t *testing.T) {
+	t.Parallel()
+	type job struct{ Concurrency map[string]string }
+	concurrency := example[struct{ Jobs map[string]job }](t, "github-actions.yml").Jobs["plan"].Concurrency
+	if concurrency["queue"] != "max" || concurrency["cancel-in-progress"] != "" {
+		t.Errorf("the job plan has the concurrency %v", concurrency)
+	}
 }
 
 // The scripts are written for Bash. shellcheck must read them in the form in which they run.
@@ -57,6 +67,7 @@ func TestTheGitLabExampleIsAPipeline(t *testing.T) {
 	}
 	type job struct {
 		Stage         string
+		Timeout       string
 		Script        []string
 		Rules         []rule
 		Environment   map[string]string
@@ -85,6 +96,9 @@ func TestTheGitLabExampleIsAPipeline(t *testing.T) {
 		}
 		if j.Stage != name || len(j.Script) == 0 {
 			t.Errorf("the job %s has the stage %s and %d lines", name, j.Stage, len(j.Script))
+		}
+		if j.Timeout == "" {
+			t.Errorf("the job %s has no timeout, and inherits none from default", name)
 		}
 		jobs[name] = j
 	}

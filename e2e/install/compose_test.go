@@ -24,7 +24,8 @@ type composed struct {
 		Healthcheck     struct {
 			Test []string `json:"test"`
 		} `json:"healthcheck"`
-		Volumes []struct {
+		Environment map[string]string `json:"environment"`
+		Volumes     []struct {
 			Target   string `json:"target"`
 			ReadOnly bool   `json:"read_only"`
 		} `json:"volumes"`
@@ -44,7 +45,7 @@ func TestComposeGivesTheContainerTwoCapabilitiesAndTwoVolumes(t *testing.T) {
 	if r := try(t, folder, reader, file); r.err == nil || !strings.Contains(r.errOut, "secrets.env") {
 		t.Errorf("a forgotten secrets.env is not told: %v %s", r.err, r.errOut)
 	}
-	write(t, filepath.Join(folder, "secrets.env"), read(t, repository(t), "deploy/compose/secrets.env.example"))
+	write(t, filepath.Join(folder, "secrets.env"), read(t, repository(t), "deploy/compose/secrets.env.example")+"BMC_PASSWORD=Rack$even7\n")
 	var c composed
 	must(t, json.Unmarshal([]byte(output(t, folder, reader, file)), &c))
 	s, found := c.Services["provision"]
@@ -54,10 +55,13 @@ func TestComposeGivesTheContainerTwoCapabilitiesAndTwoVolumes(t *testing.T) {
 	if !slices.Equal(s.CapDrop, []string{"ALL"}) || !slices.Equal(s.CapAdd, []string{"NET_BIND_SERVICE", "NET_RAW"}) {
 		t.Errorf("capabilities: %v but %v", s.CapDrop, s.CapAdd)
 	}
+	if password := s.Environment["BMC_PASSWORD"]; password != "Rack$even7" {
+		t.Errorf("the container gets the password %q", password)
+	}
 	if len(s.SecurityOpt) > 0 {
 		t.Errorf("security_opt %v: no-new-privileges takes its capabilities from it", s.SecurityOpt)
 	}
-	if s.NetworkMode != "host" || !s.ReadOnly || s.User != "65532:65532" || s.Restart != "unless-stopped" || s.StopGracePeriod != "15m0s" {
+	if s.NetworkMode != "host" || !s.ReadOnly || s.User != "65532:65532" || s.Restart != "always" || s.StopGracePeriod != "15m0s" {
 		t.Errorf("network %s, read-only %t, user %s, restart %s, stop %s", s.NetworkMode, s.ReadOnly, s.User, s.Restart, s.StopGracePeriod)
 	}
 	if !slices.Equal(s.Healthcheck.Test, []string{"CMD", "/usr/bin/provision", "healthz"}) {

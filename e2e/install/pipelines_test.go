@@ -49,3 +49,17 @@ func TestGitHubAndGitLabRunTheSameExistingTargets(t *testing.T) {
 		}
 	}
 }
+
+func TestTheImageOfAForkHasALowerCaseName(t *testing.T) {
+	t.Parallel()
+	text := read(t, repository(t), workflow)
+	step := regexp.MustCompile(`id: image\n +run: (.*)`).FindStringSubmatch(text)
+	if step == nil || strings.Count(text, "ghcr.io/") != 1 {
+		t.Fatal("one step must name the image for all others")
+	}
+	folder := t.TempDir()
+	output(t, folder, "env", "GITHUB_REPOSITORY=Ada/Provision", "GITHUB_OUTPUT=outputs", "bash", "-ec", step[1])
+	if got := read(t, folder, "outputs"); got != "name=ghcr.io/ada/provision\n" {
+		t.Errorf("the step's output is %q", got)
+	}
+}

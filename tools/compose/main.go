@@ -5,9 +5,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
+	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
 )
@@ -23,7 +26,20 @@ func main() {
 	}
 }
 
+// parseRaw stands in for the format that Docker Compose adds to the library (docker/compose, cmd/compose/compose.go).
+func parseRaw(r io.Reader, _ string, variables map[string]string, _ func(string) (string, bool)) error {
+	text, err := io.ReadAll(r)
+	for line := range strings.SplitSeq(string(text), "\n") {
+		name, value, found := strings.Cut(line, "=")
+		if found && !strings.HasPrefix(name, "#") {
+			variables[name] = value
+		}
+	}
+	return err
+}
+
 func show(file string) error {
+	dotenv.RegisterFormat("raw", parseRaw)
 	details := types.ConfigDetails{
 		WorkingDir:  filepath.Dir(file),
 		ConfigFiles: []types.ConfigFile{{Filename: file}},

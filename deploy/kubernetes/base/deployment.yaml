@@ -35,7 +35,7 @@ spec:
         - name: provision
           image: talos-provision
           args: [serve, --log-level, info]
-          # BMC passwords. The Secret's keys must match the inventory's bmc.passwordEnv.
+          # The BMC passwords, under the names in the inventory's bmc.passwordEnv, and SOPS_AGE_KEY.
           envFrom:
             - secretRef: {name: provision-bmc}
           ports:

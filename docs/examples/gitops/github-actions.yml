@@ -54,6 +54,7 @@ jobs:
     # Open only one session per BMC at a time.
     concurrency:
       group: plan-${{ matrix.cluster }}
+      queue: max  # otherwise a third pull request cancels the plan that waits
     env:
       CLUSTER: ${{ matrix.cluster }}
     steps:

@@ -21,10 +21,10 @@ default:
   # A shell executor with access to the BMC network, and with provision, curl, jq and bash.
   tags: [provision]
   interruptible: true
-  timeout: 15 minutes
 
 validate:
   stage: validate
+  timeout: 15 minutes  # GitLab ignores a timeout under default
   script:
     # Write the report, then print the findings to the job log and fail on errors.
     # --no-exec: the files may come from a fork.
@@ -38,6 +38,7 @@ validate:
 
 plan:
   stage: plan
+  timeout: 15 minutes
   rules:
     # Skip forks: a local plan logs in to whichever BMCs the merge request specifies.
     - if: $CI_PIPELINE_SOURCE == "merge_request_event" && $CI_MERGE_REQUEST_SOURCE_PROJECT_ID == $CI_PROJECT_ID

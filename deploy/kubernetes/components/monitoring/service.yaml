@@ -3,7 +3,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: provision
-  labels: {app.kubernetes.io/component: admin}
+  labels: {app.kubernetes.io/name: provision, app.kubernetes.io/component: admin}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
