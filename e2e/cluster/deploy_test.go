@@ -34,8 +34,8 @@ func TestTheDaemonStartsFromTheKubernetesManifests(t *testing.T) {
 		if volume := inPod("busybox stat -c %u:%g:%a /var/lib/provision"); !strings.Contains(volume, "0:65532:2775") {
 			t.Errorf("the kubelet has not applied fsGroup, so the test proves too little: %s", volume)
 		}
-		inPod("provision status")
-		inPod("provision config diff --cluster host") // needs the age key
+		// The daemon needs the age key to compare the node's config.
+		inPod("busybox timeout 180 sh -c 'until provision status | busybox grep -w Synced; do sleep 2; done'")
 		inPod("provision hold " + c.Nodes[0].Name + " --cluster host --reason outlives-the-pod")
 
 		c.Kubectl("-n provision rollout restart deploy/provision")
@@ -56,7 +56,7 @@ func pushEncryptedInventory(l *taloslab.Lab, c *taloslab.Cluster) {
 	enter(l, "git init -qb main && git add nodes configs && git -c user.name=Ada -c user.email=ada@example.com commit -qm Adopt && git push -q "+labRemote+" main")
 }
 
-// copyManifests changes only the example's network and git remote in provision.yaml.
+// copyManifests changes only the example's network and git remote in provision.yaml, and allows sops.
 func copyManifests(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
 	const base = "../../deploy/kubernetes/base"
@@ -65,7 +65,7 @@ func copyManifests(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	site := strings.NewReplacer("eth1", taloslab.NIC, "192.168.42.", "10.40.0.", "https://git.example.com/infra/inventory.git", labRemote)
+	site := strings.NewReplacer("eth1", taloslab.NIC, "192.168.42.", "10.40.0.", "https://git.example.com/infra/inventory.git", labRemote, "# sops:", "sops:")
 	l.WriteFile(c.Name+"/base/provision.yaml", site.Replace(string(example)))
 }
 

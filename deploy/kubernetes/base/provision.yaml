@@ -14,3 +14,5 @@ serve:
     # Without verifyKeys, commits can reference only these secrets in the pod.
     allow:
       bmc.passwordEnv: [BMC_PASSWORD]
+      # With SOPS_AGE_KEY, also let them name encrypted files:
+      # sops: ["*"]
