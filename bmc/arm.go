@@ -43,11 +43,11 @@ func (c *Client) Arm(ctx context.Context, r BootRequest) (BootOverride, error) {
 }
 
 func (c redfish) arm(ctx context.Context, want aim, r BootRequest) (BootOverride, error) {
-	switch {
-	case r.Kind == BootMedia:
+	if r.Kind == BootMedia {
 		return c.armMedia(ctx, want, r.MediaURI)
-	case want.uri != "":
-		return c.armURI(ctx, want, r.DHCPKnowsURI)
+	}
+	if r.Kind == BootHTTP {
+		return c.armHTTP(ctx, want, r.DHCPKnowsURI)
 	}
 	return c.changeBoot(ctx, want.change)
 }
@@ -64,7 +64,8 @@ func (c *Client) armMedia(ctx context.Context, want aim, uri string) (BootOverri
 	case m.vendor.mediaBoot == nil:
 		now, err = c.changeFrom(ctx, m, sys, want.change(m))
 	default:
-		if err = c.clear(ctx, m, sys); err == nil { // an earlier override would have priority
+		_, err = c.clear(ctx, m, sys) // an earlier override would have priority
+		if err == nil {
 			now, err = m.vendor.mediaBoot(ctx, c, sys, true)
 		}
 	}
@@ -74,9 +75,9 @@ func (c *Client) armMedia(ctx context.Context, want aim, uri string) (BootOverri
 	return now, err
 }
 
-// armURI sets a boot from a URI. It uses HttpBootUri if possible. If DHCP gives the same URI, the
+// armHTTP sets a UEFI HTTP boot. It uses HttpBootUri if possible. If DHCP gives the same URI, the
 // target alone is enough. Otherwise it uses the vendor's own setting.
-func (c *Client) armURI(ctx context.Context, want aim, dhcp bool) (BootOverride, error) {
+func (c *Client) armHTTP(ctx context.Context, want aim, dhcp bool) (BootOverride, error) {
 	m, sys, err := c.system(ctx)
 	if err != nil {
 		return BootOverride{}, err
@@ -89,47 +90,50 @@ func (c *Client) armURI(ctx context.Context, want aim, dhcp bool) (BootOverride,
 	if err == nil || ctx.Err() != nil || errors.Is(err, ErrMustBeOff) || !errors.Is(err, ErrOverrideRefused) && !errors.Is(err, ErrOverrideNotKept) {
 		return now, err
 	}
+	if want.uri == "" {
+		return c.putBack(ctx, m, before, err)
+	}
 	if !dhcp && m.vendor.bootURI.attribute == "" {
 		err = fmt.Errorf("this BMC does not accept a boot URI; without one, DHCP names the file: %w", err)
-		return now, c.putBack(ctx, m, before, err)
+		return c.putBack(ctx, m, before, err)
 	}
 	uri := want.uri
 	want.uri = ""
 	now, errTarget := c.changeBoot(ctx, want.change)
 	switch {
 	case errTarget != nil:
-		return now, c.putBack(ctx, m, before, errTarget)
+		return c.putBack(ctx, m, before, errTarget)
 	case now.HTTPBootURI != "" && now.HTTPBootURI != uri: // from an earlier boot
-		return now, c.putBack(ctx, m, before, err)
+		return c.putBack(ctx, m, before, err)
 	case !dhcp:
 		if err := c.setBootURI(ctx, m, sys, uri); err != nil {
-			return now, c.putBack(ctx, m, before, fmt.Errorf("%w: %w", ErrOverrideRefused, err))
+			return c.putBack(ctx, m, before, fmt.Errorf("%w: %w", ErrOverrideRefused, err))
 		}
 	}
 	return now, nil
 }
 
-// putBack restores the previous boot override after a failed order, and returns the reason of the
-// failure.
-func (c *Client) putBack(ctx context.Context, m *machine, before BootOverride, reason error) error {
+// putBack restores the previous boot override after a failed order. It returns the override that the
+// BMC is left with, if that is known, and the reason of the failure.
+func (c *Client) putBack(ctx context.Context, m *machine, before BootOverride, reason error) (BootOverride, error) {
 	sys, err := c.readSystem(ctx, m.path, readTries)
 	if err != nil {
-		return fmt.Errorf("%w; the boot override may have changed: %w", reason, err)
+		return BootOverride{}, fmt.Errorf("%w; the boot override may have changed: %w", reason, err)
 	}
 	now, err := c.overrideOf(ctx, m, sys)
 	switch {
 	case err != nil:
 	case now == before || !now.InForce() && !before.InForce():
-		return reason
+		return now, reason
 	case before.InForce():
-		_, err = c.changeFrom(ctx, m, sys, before.again(m.vendor))
+		now, err = c.changeFrom(ctx, m, sys, before.again(m.vendor))
 	default:
-		err = c.clear(ctx, m, sys)
+		now, err = c.clear(ctx, m, sys)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; the previous boot override, %s, could not be restored: %w", reason, before, err)
+		return now, fmt.Errorf("%w; the previous boot override, %s, could not be restored: %w", reason, before, err)
 	}
-	return reason
+	return now, fmt.Errorf("%w; the previous boot override was restored", reason)
 }
 
 // takeBack ejects the medium of a boot that could not be set.
@@ -171,24 +175,24 @@ func (c redfish) disarm(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = c.clear(ctx, m, sys)
+	_, err = c.clear(ctx, m, sys)
 	if err == nil && m.vendor.mediaBoot != nil {
 		_, err = m.vendor.mediaBoot(ctx, c.Client, sys, false)
 	}
 	return err
 }
 
-// clear disables an active override.
-func (c *Client) clear(ctx context.Context, m *machine, sys *systemDocument) error {
+// clear disables an active override, and returns what the BMC shows then.
+func (c *Client) clear(ctx context.Context, m *machine, sys *systemDocument) (BootOverride, error) {
 	now, err := c.overrideOf(ctx, m, sys)
 	if err != nil || now.cleared() {
-		return err
+		return now, err
 	}
-	mode := m.vendor.modeFor(c.mode)
-	_, err = c.changeFrom(ctx, m, sys, change{
-		mode:   mode,
+	if sys.Boot.value.isBootOrder() && strings.EqualFold(now.Target, targetHdd) {
+		return now, nil
+	}
+	return c.changeFrom(ctx, m, sys, change{
 		kept:   func(now BootOverride) bool { return now.cleared() || strings.EqualFold(now.Target, targetHdd) },
-		bodies: func(boot bootDocument, full bool) []bootBody { return clearBodies(m.vendor, boot, mode, full) },
+		bodies: func(boot bootDocument, full bool) []bootBody { return clearBodies(m.vendor, boot, c.mode, full) },
 	})
-	return err
 }

@@ -135,21 +135,26 @@ func (c *Client) overrideAt(ctx context.Context, m *machine, sys *systemDocument
 	return now, sys.path, nil
 }
 
-// clearBodies returns the bodies that disable an override. iLOs refuse Target None
-// (metal-operator#998). Some AMI firmware needs the mode (community.general#11542). Emulators
-// without Disabled boot from the disk instead.
-func clearBodies(v vendor, boot bootDocument, mode string, full bool) []bootBody {
-	if shown := value(boot.Mode); shown != "" {
-		mode = shown
+// clearBodies returns the bodies that disable an override, with targets that the BMC offers and the
+// mode that it shows. iLOs refuse Target None (metal-operator#998). Some AMI firmware needs the mode
+// (community.general#11542). An override that cannot be disabled is set to the disk.
+func clearBodies(v vendor, boot bootDocument, requestedMode string, full bool) []bootBody {
+	mode := value(boot.Mode)
+	if mode == "" && !v.modeIsBIOS {
+		mode = requestedMode
 	}
 	modes := v.modes(boot, mode, full)
+	disk := bootBody{Target: spelled(boot.Targets, targetHdd), Enabled: spelled(boot.Enableds, enabledOnce), Mode: modes[0]}
+	if boot.isBootOrder() && boot.offers(targetHdd) {
+		return []bootBody{disk}
+	}
 	var out []bootBody
 	for _, m := range modes {
 		for _, target := range []string{targetNone, "", targetPXE} {
-			out = append(out, bootBody{Target: target, Enabled: spelled(boot.Enableds, enabledDisabled), Mode: m})
+			out = append(out, bootBody{Target: spelled(boot.Targets, target), Enabled: spelled(boot.Enableds, enabledDisabled), Mode: m})
 		}
 	}
-	return append(out, bootBody{Target: spelled(boot.Targets, targetHdd), Enabled: spelled(boot.Enableds, enabledOnce), Mode: modes[0]})
+	return slices.DeleteFunc(append(out, disk), func(b bootBody) bool { return b.Target != "" && !boot.offers(b.Target) })
 }
 
 // modes returns the boot modes to name in a PATCH, best first. "" means none. Some BMCs start a job
@@ -160,18 +165,23 @@ func (v vendor) modes(boot bootDocument, mode string, full bool) []string {
 	right := strings.EqualFold(value(boot.Mode), mode)
 	mode = spelled(boot.Modes, mode)
 	switch {
-	case !full && right && v.mode == modeWhenDifferent:
+	case mode == "", !full && right && v.mode == modeWhenDifferent:
 		return []string{""}
-	case full, v.mode == modeAlways, boot.showsMode():
+	case v.modeIsBIOS, v.expectsMode(boot, full):
 		return []string{mode, ""}
 	}
 	return []string{"", mode}
 }
 
+// expectsMode reports whether the BMC shows a boot mode, or demands one.
+func (v vendor) expectsMode(boot bootDocument, full bool) bool {
+	return full || v.mode == modeAlways || boot.showsMode()
+}
+
 // notKept says what the BMC shows instead.
 func notKept(now BootOverride, mode string, modeRefused error) error {
-	if now.Armed() && otherMode(now.Mode, mode) {
-		err := fmt.Errorf("%w: it shows %s, and its boot mode cannot be changed to %s here", ErrOverrideNotKept, now, mode)
+	if now.InForce() && otherMode(now.Mode, mode) {
+		err := fmt.Errorf("%w: it shows %s, and %w to %s here", ErrOverrideNotKept, now, errModeFixed, mode)
 		if modeRefused != nil {
 			err = fmt.Errorf("%w: %w", err, modeRefused)
 		}
@@ -180,4 +190,7 @@ func notKept(now BootOverride, mode string, modeRefused error) error {
 	return fmt.Errorf("%w: it shows %s", ErrOverrideNotKept, now)
 }
 
-var errNothingToWrite = errors.New("no resource accepts a boot override")
+var (
+	errNothingToWrite = errors.New("no resource accepts a boot override")
+	errModeFixed      = errors.New("its boot mode cannot be changed")
+)

@@ -41,7 +41,7 @@ type Config struct {
 	// Expected decides, and then what the systems can do.
 	System string
 	// BootMode is "uefi" or "legacy". Empty means uefi, except where the mode of an override is the
-	// BIOS setting itself (Dell). Such a machine keeps its mode: see Identity.ModeChange.
+	// BIOS setting itself (Dell, sushy-tools). Such a machine keeps its mode: see Identity.ModeChange.
 	BootMode string
 	// Boot is the default for Arm. Empty means BootPXE.
 	Boot BootKind

@@ -164,6 +164,18 @@ func (b bootDocument) showsMode() bool {
 	return len(b.Modes) > 0 || (b.Mode != nil && *b.Mode != "")
 }
 
+// offers reports whether the BMC lists a target, or has no list.
+func (b bootDocument) offers(target string) bool {
+	return len(b.Targets) == 0 || contains(b.Targets, target)
+}
+
+// isBootOrder reports whether the override is permanent and has no value that turns it off. Then it
+// is the machine's own boot order, and its mode is the firmware, as with sushy-tools.
+func (b bootDocument) isBootOrder() bool {
+	offersNone := b.Target != nil && b.offers(targetNone)
+	return b.override().Lasting() && !offersNone && !contains(b.Enableds, enabledDisabled)
+}
+
 func (b bootDocument) showsOnce() bool { return strings.EqualFold(value(b.Enabled), enabledOnce) }
 
 func (b bootDocument) override() BootOverride {

@@ -98,9 +98,8 @@ func webURI(s string) bool {
 
 // change returns the requested boot override for one machine.
 func (a aim) change(m *machine) change {
-	a.mode = m.vendor.modeFor(a.mode)
 	return change{
-		mode:   a.mode,
+		mode:   m.vendor.modeFor(a.mode),
 		uefi:   a.kind == BootHTTP,
 		kept:   func(now BootOverride) bool { return a.keptBy(m.vendor, now) },
 		bodies: func(boot bootDocument, full bool) []bootBody { return armBodies(m.vendor, boot, a, full) },
@@ -128,7 +127,7 @@ func (a aim) asks(listed []text) []string {
 
 // keptBy reports whether the BMC shows the requested override.
 func (a aim) keptBy(v vendor, now BootOverride) bool {
-	if !now.InForce() || otherMode(now.Mode, a.mode) {
+	if !now.InForce() || otherMode(now.Mode, v.modeFor(a.mode)) {
 		return false
 	}
 	// Without this URI, the machine would boot something else.
@@ -153,7 +152,12 @@ type bootBody struct {
 // armBodies returns the bodies that request one boot, best first. The vendor's habit decides
 // whether the mode is named first or later.
 func armBodies(v vendor, boot bootDocument, a aim, full bool) []bootBody {
-	modes, targets := v.modes(boot, a.mode, full), a.asks(boot.Targets)
+	wanted := a.mode
+	if v.expectsMode(boot, full) { // on any other BMC, nobody knows what the default mode would change
+		wanted = v.modeFor(a.mode)
+	}
+	modes := v.modes(boot, wanted, full)
+	targets := a.asks(boot.Targets)
 	out := make([]bootBody, 0, len(targets)*len(modes))
 	for _, target := range targets {
 		for _, mode := range modes {

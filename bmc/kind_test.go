@@ -77,6 +77,7 @@ func TestEveryVendorIsArmedInEveryWayItHas(t *testing.T) {
 				now, err := c.Arm(t.Context(), r)
 				switch {
 				case r.Kind == BootMedia && errors.Is(err, ErrNoMedia) && p.Media.None,
+					r.Kind == BootHTTP && errors.Is(err, ErrOverrideNotKept) && p.Name == redfishtest.SushyTools().Name,
 					r.Kind == BootHTTP && errors.Is(err, ErrOverrideRefused) && !hasTarget(p, "UefiHttp"):
 					return // nothing may be left; the rest is for those that accepted it
 				case err != nil:

@@ -22,6 +22,8 @@ const (
 	maxWrites    = 12
 	maxReadBacks = 3
 	maxPOSTWaits = 3
+	// maxServerErrors is how many answers 500 a body gets before the others are tried.
+	maxServerErrors = 3
 )
 
 // attempt is the state of a change: which resource, which body and which form of ETag it tries. No
@@ -45,6 +47,9 @@ type attempt struct {
 	writes    int
 	postWaits int
 	off       bool // the machine was off when the change began
+
+	bodyCount    int // of the current resource
+	serverErrors int
 
 	last        error // the last refusal
 	modeRefused error
@@ -150,6 +155,7 @@ func (a *attempt) step(ctx context.Context) (done bool, err error) {
 	}
 	a.once = boot.showsOnce()
 	bodies := a.want.bodies(boot, a.full || a.needsMode)
+	a.bodyCount = len(bodies)
 	body, tag, ok := a.next(res, bodies)
 	if !ok {
 		a.nextResource()
@@ -180,13 +186,7 @@ func (a *attempt) step(ctx context.Context) (done bool, err error) {
 	if err != nil || kept {
 		return kept, err
 	}
-	a.unkept = true
-	for a.body++; a.body < len(bodies); a.body++ {
-		if a.saysMore(body, bodies[a.body]) {
-			return false, nil
-		}
-	}
-	a.nextResource()
+	a.reactToUnkept(body, bodies)
 	return false, nil
 }
 

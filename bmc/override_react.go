@@ -44,6 +44,7 @@ func (a *attempt) reactTo(ctx context.Context, r *refusal, body bootBody, tagged
 		a.writes-- // the time of the operation limits this
 		return a.waitFor(ctx, r.after)
 	case r.failedInside():
+		a.countServerError(r)
 		return a.wait(ctx)
 	case r.says("OperationSupportedInFutureStateURI"):
 		a.nextResource()
@@ -61,6 +62,35 @@ func (a *attempt) reactTo(ctx context.Context, r *refusal, body bootBody, tagged
 		a.body++
 	}
 	return nil
+}
+
+// countServerError goes on to the next body after a repeated 500, which is how some BMCs refuse a value.
+// The first body follows the last, because the fault may still be a passing one.
+func (a *attempt) countServerError(r *refusal) {
+	if r.status != http.StatusInternalServerError {
+		return
+	}
+	a.serverErrors++
+	if a.serverErrors >= maxServerErrors {
+		a.body = (a.body + 1) % a.bodyCount
+	}
+}
+
+// reactToUnkept decides what to try after a body was accepted, but is not shown.
+func (a *attempt) reactToUnkept(sent bootBody, bodies []bootBody) {
+	a.unkept = true
+	choseOtherMode := sent.Mode == "" && otherMode(a.now.Mode, a.want.mode)
+	if choseOtherMode && !a.needsMode && a.modeRefused == nil {
+		a.needsMode = true
+		a.body = 0
+		return
+	}
+	for a.body++; a.body < len(bodies); a.body++ {
+		if a.saysMore(sent, bodies[a.body]) {
+			return
+		}
+	}
+	a.nextResource()
 }
 
 // awaitEndOfPOST waits only for a short time, because POST never ends on a machine with nothing to

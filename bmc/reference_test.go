@@ -21,7 +21,8 @@ const referencePage = `# BMC vendors and errors
 
 ## Support matrix
 
-Each row shows what provision does with one emulated BMC. The paths are below /redfish/v1.
+Each row shows what provision does with one profile of the project's own emulator, not with the product that it imitates.
+[Servers that really ran](bmc-behaviour.md#servers-that-really-ran) are listed separately. The paths are below /redfish/v1.
 
 %s
 ## Board serials
@@ -99,7 +100,7 @@ func supportMatrix(t *testing.T) string {
 func boots(t *testing.T, c *Client, r BootRequest) string {
 	t.Helper()
 	switch _, err := c.Arm(t.Context(), r); {
-	case errors.Is(err, ErrOverrideRefused), errors.Is(err, ErrNoMedia):
+	case errors.Is(err, ErrOverrideRefused), errors.Is(err, ErrOverrideNotKept), errors.Is(err, ErrNoMedia):
 		return "no"
 	case err != nil:
 		t.Fatal(err)

@@ -119,6 +119,10 @@ func detect(root *rootDocument, system *systemDocument, chassis []*chassisDocume
 			return all[i]
 		}
 	}
+	if system.Boot.value.isBootOrder() {
+		// sushy-tools replaces a guest's loader and NVRAM for any mode that is named, even its own.
+		return vendor{name: string(system.Manufacturer), mode: modeWhenDifferent, modeIsBIOS: true}
+	}
 	return vendor{name: string(system.Manufacturer)}
 }
 

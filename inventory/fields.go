@@ -71,7 +71,7 @@ var fields = []field{
 	},
 	{
 		path: "bmc.bootMode", format: bootModeFormat, example: "legacy", set: func(n *Node, v value) { n.BMC.BootMode = v.text },
-		doc: "Firmware mode for the network boot, uefi (default) or legacy. On a Dell it changes the BIOS setting; if unset, a Dell keeps its mode.",
+		doc: "Firmware mode for the network boot, uefi (default) or legacy. On a Dell it changes the BIOS setting, and behind sushy-tools the firmware; if unset, these keep their mode.",
 	},
 	{
 		path: "bmc.caFile", example: "/etc/provision/bmc-ca.pem", set: func(n *Node, v value) { n.BMC.CAFile = v.text },

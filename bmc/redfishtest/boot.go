@@ -46,6 +46,9 @@ func (s *Service) enabledValues() []string {
 func (s *Service) bootDocument(settings bool) Document {
 	rules := s.profile.Boot
 	o := s.Override()
+	if rules.libvirt {
+		return s.showDomainBoot(o)
+	}
 	if rules.Settings.Deferred && !settings {
 		s.mu.Lock()
 		o = s.restOverride()
@@ -188,6 +191,9 @@ func (s *Service) allowed(property string) []string {
 // checkBoot refuses what the vendor refuses.
 func (s *Service) checkBoot(given map[string]string) Answer {
 	rules := s.profile.Boot
+	if rules.libvirt {
+		return s.checkDomainBoot(given)
+	}
 	for _, key := range []string{keyTarget, keyEnabled, keyMode} {
 		if _, ok := given[key]; !ok && rules.RequireAll {
 			return fail(http.StatusBadRequest, s.message("PropertyMissing"), "The property "+key+" is a required property and must be included in the request.", key)
@@ -205,6 +211,10 @@ func (s *Service) checkBoot(given map[string]string) Answer {
 	if given[keyEnabled] == enabledDisabled && given[keyTarget] == targetNone && rules.ClearRefusal.given() {
 		return rules.ClearRefusal
 	}
+	return s.checkBootValues(given)
+}
+
+func (s *Service) checkBootValues(given map[string]string) Answer {
 	for name, value := range given {
 		if name == keyURI {
 			if value != "" && !strings.Contains(value, "://") {
@@ -222,6 +232,9 @@ func (s *Service) checkBoot(given map[string]string) Answer {
 // merged returns the override after a PATCH. The caller holds the lock.
 func (s *Service) merged(given map[string]string) Override {
 	rules := s.profile.Boot
+	if rules.libvirt {
+		return mergeDomainBoot(s.override, given)
+	}
 	next := s.override
 	pick := func(field *string, key, omitted string) {
 		if value, ok := given[key]; ok {
@@ -243,13 +256,23 @@ func (s *Service) merged(given map[string]string) Override {
 	return next
 }
 
+// overrideAtBoot returns the override that the firmware sees. A change of a libvirt domain does not
+// reach its running QEMU, so a guest that reboots still has the boot order of its power-on
+// (virDomainDefineXML). The caller holds the lock.
+func (s *Service) overrideAtBoot(soft bool) Override {
+	if !soft || !s.profile.Boot.libvirt {
+		s.lastBoot = s.override
+	}
+	return s.lastBoot
+}
+
 // takeBoot returns the override for a boot, as the firmware reads it, and clears Once. undo
 // restores it if the machine did not start.
 func (s *Service) takeBoot(soft bool, dropped bool) (boot Boot, undo func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.settle()
-	before := s.override
+	before := s.overrideAtBoot(soft)
 	if s.profile.Boot.ModeIsBIOS {
 		s.biosMode = cmp.Or(before.Mode, s.biosMode)
 	}

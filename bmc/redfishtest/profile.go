@@ -140,6 +140,9 @@ type BootRules struct {
 	IgnoredByRestart bool
 	// Settings is the vendor's pending settings resource.
 	Settings Settings
+
+	// libvirt means that a write redefines a libvirt domain, see [SushyTools].
+	libvirt bool
 }
 
 // Settings is a settings resource below the System (DSP0266 9.10).

@@ -100,6 +100,7 @@ type Service struct {
 	closed   bool
 	revision int // of the boot settings; the entity tag depends on it
 	override Override
+	lastBoot Override
 	biosMode string
 	dropNext bool // the next boot ignores the override
 	onAt     time.Time
@@ -161,6 +162,7 @@ func New(config Config) *Service {
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.override = s.restOverride()
+	s.lastBoot = s.override
 	return s
 }
 

@@ -112,7 +112,11 @@ func TestMachinesOfAnyVendorAndHabitGetToMaintenance(t *testing.T) {
 			}
 			for _, m := range f.Machines() {
 				d, e, b := byName[m.Name], last[m.Name], m.BMC()
-				if e.State != "Maintenance" || b.PowerOns() != 1 || b.Override().Enabled != "Disabled" || b.Media() != "" {
+				cleared := b.Override().Enabled == "Disabled"
+				if d.profile.Name == redfishtest.SushyTools().Name { // it has only a boot order
+					cleared = b.Override().Target == "Hdd"
+				}
+				if e.State != "Maintenance" || b.PowerOns() != 1 || !cleared || b.Media() != "" {
 					t.Errorf("%s, a %s with %v that boots by %s, ended %s after %d power-ons with the override %+v and the medium %q: %s %s",
 						m.Name, d.profile.Name, d.habits, d.boot, e.State, b.PowerOns(), b.Override(), b.Media(), e.Message, e.Error)
 				}
