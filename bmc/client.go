@@ -11,6 +11,7 @@
 package bmc
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -55,10 +56,12 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) { return new(Pool).D
 // client makes a client without logging in.
 func (p *Pool) client(ctx context.Context, cfg Config) (*Client, error) {
 	cfg.Timeouts = cfg.Timeouts.withDefaults()
-	endpoint, err := parseAddress(cfg.Address)
+	address, err := parseAddress(cfg.Address)
 	if err != nil {
 		return nil, err
 	}
+	endpoint := &address.URL
+	cfg.System = cmp.Or(cfg.System, address.System)
 	mode, err := parseBootMode(cfg.BootMode)
 	if err != nil {
 		return nil, fmt.Errorf("configure BMC %s: %w", endpoint, err)
@@ -85,8 +88,8 @@ func (p *Pool) client(ctx context.Context, cfg Config) (*Client, error) {
 		c.driver = newLAN(c, hostPort(endpoint), level, p)
 		return c, nil
 	}
-	if endpoint.Scheme == "http" {
-		log.WarnContext(ctx, "the BMC password is sent unencrypted; use an https:// address")
+	if address.ExposesPassword() {
+		log.WarnContext(ctx, "the BMC password is sent unencrypted, which the inventory does not allow; give the server a certificate, and use an https:// address")
 	}
 	api, err := gofish.ConnectContext(context.WithValue(ctx, offlineKey{}, true), gofish.ClientConfig{
 		Endpoint:          endpoint.String(),

@@ -5,18 +5,17 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
-	"net/url"
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/input/bmcaddr"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 
 // Config describes how to reach a BMC, and which machine is expected behind it.
 type Config struct {
 	// Address is https://host[:port], a host name or IP address, or ipmi://host[:port]. It must not
-	// contain a user name or password.
+	// contain a user name or password. A path /redfish/v1/Systems/ID is the default for System.
 	Address string
 	// Username and Password belong to a BMC account that may configure boot and power.
 	Username string
@@ -118,31 +117,14 @@ func (t Timeouts) withDefaults() Timeouts {
 	return t
 }
 
-// parseAddress converts what people write to scheme://host[:port] without a slash at its end,
-// because gofish appends paths to it.
-func parseAddress(address string) (*url.URL, error) {
-	address = strings.TrimSpace(address)
-	if address == "" {
-		return nil, errors.New("the BMC has no address; set bmc.address to https://host or a bare host")
-	}
-	if !strings.Contains(address, "://") {
-		if ip := net.ParseIP(address); ip != nil && strings.Contains(address, ":") {
-			address = "[" + address + "]"
-		}
-		address = "https://" + address
-	}
-	u, err := url.Parse(address)
-	if err != nil {
-		// The error of url.Parse contains its input, which may contain credentials (I9).
-		return nil, errors.New("the BMC address is not a URL; set bmc.address to https://host[:port]")
-	}
+// parseAddress adds the remedy to the errors of an address.
+func parseAddress(address string) (bmcaddr.Address, error) {
+	a, err := bmcaddr.Parse(strings.TrimSpace(address))
 	switch {
-	case u.User != nil:
-		return nil, fmt.Errorf("the BMC address of host %q contains a username; move it to bmc.username and the password to bmc.passwordEnv or bmc.passwordFile", u.Hostname())
-	case u.Scheme != "https" && u.Scheme != "http" && u.Scheme != schemeIPMI:
-		return nil, fmt.Errorf("the BMC address of host %q has the unsupported scheme %q; use https://host[:port] or ipmi://host[:port]", u.Hostname(), u.Scheme)
-	case u.Hostname() == "":
-		return nil, errors.New("the BMC address has no host; set bmc.address to https://host[:port]")
+	case errors.Is(err, bmcaddr.ErrCredentials):
+		return a, fmt.Errorf("the BMC address %w; move the username to bmc.username and the password to bmc.passwordEnv or bmc.passwordFile", err)
+	case err != nil:
+		return a, fmt.Errorf("the BMC address %w; set bmc.address to https://host[:port], ipmi://host[:port] or a bare host", err)
 	}
-	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
+	return a, nil
 }

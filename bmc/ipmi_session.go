@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc/internal/ipmi"
+	"github.com/talos-provision/provision/internal/input/bmcaddr"
 )
 
 // schemeIPMI begins the address of a BMC that is asked by IPMI. Nothing falls back to it, because its
 // login gives a hash of the password to anybody who knows a user name (CVE-2013-4786).
-const schemeIPMI = "ipmi"
+const schemeIPMI = bmcaddr.IPMI
 
 // errNoRedfish is the error of everything that only Redfish can do.
 var errNoRedfish = errors.New("IPMI supports neither virtual media nor HTTP boot")

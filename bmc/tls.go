@@ -4,13 +4,12 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/input/bmcaddr"
 )
 
 // tlsConfig configures the trust in this BMC only.
@@ -78,33 +77,17 @@ func pin(c *tls.Config, fingerprint string) error {
 	return nil
 }
 
-const fingerprintPrefix = "sha256/"
-
 // Fingerprint returns the SHA-256 of a certificate's public key (SubjectPublicKeyInfo) as "sha256/"
 // and base64, as Config.Fingerprint accepts it. It does not change if a BMC renews its certificate
 // with the same key.
 func Fingerprint(certificate *x509.Certificate) string {
-	sum := sha256.Sum256(certificate.RawSubjectPublicKeyInfo)
-	return fingerprintPrefix + base64.StdEncoding.EncodeToString(sum[:])
+	return bmcaddr.Fingerprint(sha256.Sum256(certificate.RawSubjectPublicKeyInfo)).String()
 }
 
-// parseFingerprint accepts base64 with or without padding, as openssl, curl and browsers show it,
-// and hex with or without colons.
+// parseFingerprint converts a fingerprint to the form that Fingerprint returns.
 func parseFingerprint(s string) (string, error) {
-	s = strings.TrimSpace(s)
-	// Every prefix is tried, because base64 may begin with a slash too.
-	for _, prefix := range []string{"", "sha256/", "sha256//", "sha256:", "sha256="} {
-		if len(s) < len(prefix) || !strings.EqualFold(s[:len(prefix)], prefix) {
-			continue
-		}
-		digits := s[len(prefix):]
-		sum, err := hex.DecodeString(strings.ReplaceAll(digits, ":", ""))
-		if err != nil || len(sum) != sha256.Size {
-			sum, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(digits, "="))
-		}
-		if err == nil && len(sum) == sha256.Size {
-			return fingerprintPrefix + base64.StdEncoding.EncodeToString(sum), nil
-		}
+	if sum, ok := bmcaddr.ParseFingerprint(s); ok {
+		return sum.String(), nil
 	}
 	return "", fmt.Errorf("bmc.fingerprint %q is not a valid SHA-256 of a public key; use sha256/ and 44 characters of base64, or 64 hex digits", s)
 }

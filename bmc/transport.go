@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/internal/input/bmcaddr"
 )
 
 // maxBody limits a response body, in bytes. The largest document, an Assembly, is much smaller.
@@ -98,11 +100,8 @@ func (c *Client) slashed(path string, a answer) string {
 
 // hostPort returns the host and port of a URL.
 func hostPort(u *url.URL) string {
-	port := u.Port()
-	if port == "" {
-		port = map[string]string{"http": "80", "https": "443", schemeIPMI: "623"}[u.Scheme]
-	}
-	return net.JoinHostPort(strings.ToLower(u.Hostname()), port)
+	a := bmcaddr.Address{URL: *u}
+	return net.JoinHostPort(a.CanonicalHost(), a.PortOrDefault())
 }
 
 // recording is the result of one HTTP exchange. gofish returns either a response or an error

@@ -63,7 +63,7 @@ var fields = []field{
 	{path: "bmc", kind: section, example: "{address: 10.99.0.11, username: provisioner, passwordEnv: BMC_PASSWORD}", doc: "BMC connection settings."},
 	{
 		path: "bmc.address", format: bmcFormat, example: "10.99.0.11", set: func(n *Node, v value) { n.BMC.Address = v.text },
-		doc: "Host, host:port or https URL of the BMC, or ipmi://host[:port] for one without Redfish. With it a node needs no serial: its identity is read from the BMC.",
+		doc: "Host, host:port or https URL of the BMC, or ipmi://host[:port] for one without Redfish; http:// only on loopback. With it a node needs no serial: its identity is read from the BMC.",
 	},
 	{
 		path: "bmc.boot", format: bootFormat, example: "uefi-http", set: func(n *Node, v value) { n.BMC.Boot = v.text },

@@ -42,7 +42,7 @@ var (
 	envFormat        = format{checkPasswordEnv, schema{Type: anyScalar, Pattern: `^[A-Za-z_][A-Za-z0-9_]*$`}}
 	versionFormat    = format{checkTalosVersion, pattern(versionsPattern())}
 	kubernetesFormat = format{checkKubernetesVersion, pattern(kubernetesPattern.String())}
-	bmcFormat        = format{checkBMCAddress, pattern(`^(([Hh][Tt][Tt][Pp][Ss]|[Ii][Pp][Mm][Ii])://)?[^\s/@?#]+/?$`)}
+	bmcFormat        = format{checkBMCAddress, pattern(`^((([Hh][Tt][Tt][Pp][Ss]|[Ii][Pp][Mm][Ii])://)?[^\s/@?#]+|http://(localhost|127\.[0-9.]+|\[::1\])(:[0-9]+)?)(/redfish/v1(/Systems)?)?/?$`)}
 
 	fingerprintFormat = format{checkFingerprint, schema{Type: anyScalar, Pattern: `^\s*([Ss][Hh][Aa]256(//|[/:=]))?(([0-9A-Fa-f]:?){64}|[A-Za-z0-9+/]{43}=*)\s*$`}}
 

@@ -197,7 +197,7 @@ func TestSchemaAcceptsWhatTheChecksAccept(t *testing.T) {
 		"mac":     {"0c:c4:7a:00:00:01", "0CC4.7A00.0001", "0c-c4-7a-00-00-01", "0cc47a000001", "00:11:22:33:44:55"},
 		"ntp":     {"pool.ntp.org", "fd00::1", "10.0.0.1", "a.", "1"},
 		"cluster": {"k8s", "5", "a.b_c"}, "talosVersion": {"v1.9.0", "v1.14.0-alpha.1"},
-		"bmc.address":         {"10.0.0.1", "'[fd00::1]:443'", "fd00::1", "https://bmc-1.example/", "HTTPS://b:8443", "b:8443"},
+		"bmc.address":         {"10.0.0.1", "'[fd00::1]:443'", "fd00::1", "https://bmc-1.example/", "HTTPS://b:8443", "http://127.0.0.1:8000", "https://b/redfish/v1/", "b:8443"},
 		"bmc.fingerprint":     {"SHA256=D3:22:f1:0d314ac3543a4721ed1b3753523805ad3e9293a72a171407853c42daf5", "sha256/0yLxDTFKw1Q6RyHtGzdTUjgFrT6Sk6cqFxQHhTxC2vU=", "sha256//0yLxDTFKw1Q6RyHtGzdTUjgFrT6Sk6cqFxQHhTxC2vU=", "0yLxDTFKw1Q6RyHtGzdTUjgFrT6Sk6cqFxQHhTxC2vU"},
 		"bmc.passwordCommand": {"pass show x", "[pass, show, 5]"}, "labels": {"{a: 1, b: true, c: x, d: null, e.f/g: 1.5}"},
 		"kernelArgs": {"''", "a=b;c x#y a|b", "\"a\\n  b\\tc\""}, "install": {"False", "false"},

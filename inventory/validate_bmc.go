@@ -1,6 +1,10 @@
 package inventory
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/talos-provision/provision/internal/input/bmcaddr"
+)
 
 // passwordFields are the fields for a BMC's password.
 var passwordFields = []string{"bmc.passwordEnv", "bmc.passwordFile", "bmc.passwordCommand"}
@@ -48,7 +52,7 @@ func bmcAddressed(n Node) Findings {
 func fitsIPMI(n Node) Findings {
 	const longestUser = 16 // bytes
 	const orRedfish = ", or write bmc.address as https://host if the BMC has Redfish"
-	if address, err := parseBMCAddress(n.BMC.Address); err != nil || address.Scheme != "ipmi" {
+	if address, err := bmcaddr.Parse(n.BMC.Address); err != nil || address.Scheme != bmcaddr.IPMI {
 		return nil
 	}
 	var found Findings

@@ -113,6 +113,8 @@ var fileCases = map[string]fileCase{
 	"no kernelArgs, not to install":         {"serial: S1\ntalosVersion: v1.14.0", ""},
 	"command line with the boot loader's":   {"kernelArgs: " + strings.Repeat("x", 2028), "1:13: error: … n1 has 2028 … 21 … 2048: shorten kernelArgs"},
 	"all of the BMC":                        {"bmc: {address: b, boot: virtual-media, passwordCommand: [pass, show, b], legacyTLS: true, fingerprint: '0yLxDTFKw1Q6RyHtGzdTUjgFrT6Sk6cqFxQHhTxC2vU='}", ""},
+	"fingerprint with a slash":              {"bmc: {fingerprint: sha256//fOiRM87wtR+Z5SMTvDh5vZ6+MQdb2c4iJMDAeL8lug=}", ""},
+	"BMC with a system":                     {"bmc: {address: b/redfish/v1/Systems/1, passwordEnv: P}", "1:16: error: bmc.address names a system; … bmc.system …"},
 	"fingerprint in hex":                    {"bmc: {fingerprint: 'D3:22:f1:0d314ac3543a4721ed1b3753523805ad3e9293a72a171407853c42daf5'}", ""},
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/input/bmcaddr"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 
@@ -255,20 +256,9 @@ func canonicalIP(v string) string {
 
 // Key returns host, port and system of a BMC in a normalised form, or "" without an address.
 func (b BMC) Key() string {
-	if b.Address == "" {
-		return ""
-	}
-	u, err := parseBMCAddress(b.Address)
+	address, err := bmcaddr.Parse(b.Address)
 	if err != nil {
 		return ""
 	}
-	port := u.Port()
-	if port == "" {
-		port = map[string]string{"https": "443", "ipmi": "623"}[u.Scheme]
-	}
-	host := canonicalIP(u.Hostname())
-	if host == "" {
-		host = strings.ToLower(u.Hostname())
-	}
-	return host + " " + port + " " + b.System
+	return address.CanonicalHost() + " " + address.PortOrDefault() + " " + b.System
 }

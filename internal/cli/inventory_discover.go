@@ -6,14 +6,18 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/input/bmcaddr"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
@@ -198,7 +202,7 @@ func (a *app) discoverJobs(ctx context.Context, f discoverFlags, c settings.File
 	}
 	var jobs []discovery.Job
 	for _, t := range targets {
-		nodes := known[t.Endpoint]
+		nodes := selectNodesOfSystem(known[t.Endpoint], t)
 		if len(nodes) == 0 {
 			jobs = append(jobs, discovery.Job{Target: t, BMC: f.applyTo(defaults)})
 		}
@@ -207,6 +211,17 @@ func (a *app) discoverJobs(ctx context.Context, f discoverFlags, c settings.File
 		}
 	}
 	return jobs, f.newFields(defaults), a.checkAccounts(ctx, jobs)
+}
+
+// selectNodesOfSystem leaves out the nodes of a BMC that have another system than the target names.
+func selectNodesOfSystem(nodes []*inventory.Node, t discovery.Target) []*inventory.Node {
+	address, err := bmcaddr.Parse(t.Address)
+	if err != nil || address.System == "" {
+		return nodes
+	}
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *inventory.Node) bool {
+		return n.BMC.System != "" && !strings.EqualFold(path.Base(n.BMC.System), address.System)
+	})
 }
 
 // checkAccounts returns an error if a BMC has no user or password. It is called before any BMC is contacted, because

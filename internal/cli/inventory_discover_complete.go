@@ -25,7 +25,10 @@ type completion struct {
 	drives *sync.Map // the number of disks, by driveKey
 }
 
-type driveKey struct{ address, system string }
+// driveKey is the same for every spelling of a BMC's address.
+func driveKey(address, system string) string {
+	return inventory.BMC{Address: address, System: system}.Key()
+}
 
 func (c *completion) addFlags(p *pflag.FlagSet) {
 	p.BoolVar(&c.complete, "complete", false, "assign the new nodes a role, an address, and the network and install disk of their siblings")
@@ -87,7 +90,7 @@ func (d driveCounter) Identify(ctx context.Context) (bmc.Identity, error) {
 		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 		defer cancel()
 		parts, _ := d.Hardware(ctx) // many BMCs list no disks either
-		d.drives.Store(driveKey{d.address, id.System}, len(parts.Disks))
+		d.drives.Store(driveKey(d.address, id.System), len(parts.Disks))
 	}
 	return id, err
 }
@@ -101,7 +104,7 @@ func (c *completion) apply(s *session, report *discovery.Report) (err error) {
 		if p.Action != discovery.Add && (!listed || p.Node.Cluster != s.flags.cluster || !isNew(*p.Node) || !p.Node.GeneratesConfig()) {
 			continue
 		}
-		stored, _ := c.drives.Load(driveKey{p.Address, p.Identity.System})
+		stored, _ := c.drives.Load(driveKey(p.Address, p.Identity.System))
 		drives, _ := stored.(int)
 		newcomers, proposals = append(newcomers, &layout.Newcomer{File: p.File, Drives: drives}), append(proposals, &report.Proposals[i])
 	}

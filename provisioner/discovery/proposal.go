@@ -48,7 +48,8 @@ func (p Proposal) label() string {
 // Where returns the address of the BMC, with the system if there are several.
 func (p Proposal) Where() string {
 	if system := p.System(); system != "" {
-		return p.Address + " " + system
+		address, _ := p.split()
+		return address + " " + system
 	}
 	return p.Address
 }
@@ -280,7 +281,8 @@ func (d *decider) fields(p *Proposal) {
 	}
 	add("macs", strings.Join(has.MACs, " "), macs...)
 	if p.Node == nil || p.attach {
-		p.Fields = append(p.Fields, Field{"bmc.address", []string{p.Address}})
+		address, _ := p.split()
+		p.Fields = append(p.Fields, Field{"bmc.address", []string{address}})
 		p.Fields = append(p.Fields, d.options.BMC...)
 	}
 	add("bmc.system", has.BMC.System, p.System())

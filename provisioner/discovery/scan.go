@@ -3,6 +3,7 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,9 +48,9 @@ type Sighting struct {
 	Systems []string
 }
 
-// System is the name of the machine if its BMC has several. Otherwise it is "".
+// System is the name of the machine if its BMC has several, or the target names it. Otherwise it is "".
 func (s Sighting) System() string {
-	if len(s.Systems) < 2 {
+	if _, named := s.split(); named == "" && len(s.Systems) < 2 {
 		return ""
 	}
 	return s.Identity.System
@@ -204,7 +205,9 @@ func (r *run) dial(ctx context.Context, job Job) (BMC, error) {
 		node = *job.Node
 	}
 	node.BMC = job.BMC
-	node.BMC.Address = job.Address
+	address, system := job.split()
+	node.BMC.Address = address
+	node.BMC.System = cmp.Or(system, job.BMC.System)
 	client, err := r.Dial(ctx, node)
 	outcome := unknown
 	switch {

@@ -11,6 +11,9 @@ import (
 
 // systems returns the machines behind a BMC. It asks once for all jobs of the BMC.
 func (r *run) systems(ctx context.Context, job Job, client BMC) []string {
+	if _, named := job.split(); named != "" { // a selection never grows (I16)
+		return nil
+	}
 	r.mu.Lock()
 	list := r.lists[job.Endpoint]
 	if list == nil {

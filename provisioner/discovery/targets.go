@@ -7,19 +7,17 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/input/bmcaddr"
 )
 
 // maxTargets limits one scan to a /16.
 const maxTargets = 65536
 
-// ipmiPrefix begins an address or a CIDR prefix that is asked by IPMI, at ipmiPort unless it names one.
-const (
-	ipmiPrefix = "ipmi://"
-	ipmiPort   = 623
-)
+// ipmiPrefix begins an address or a CIDR prefix that is asked by IPMI.
+const ipmiPrefix = bmcaddr.IPMI + "://"
 
 // cutIPMI returns an address without ipmiPrefix, and whether it had it.
 func cutIPMI(address string) (string, bool) {
@@ -31,10 +29,19 @@ func cutIPMI(address string) (string, bool) {
 
 // Target is a BMC to ask.
 type Target struct {
-	// Address is the value for the inventory: a host, host:port or a URL.
+	// Address is a host, host:port or a URL. The URL of a system limits the scan to that system.
 	Address string
 	// Endpoint is the normalised host:port.
 	Endpoint string
+}
+
+// split returns the values for bmc.address and bmc.system. system is "" unless the target names one.
+func (t Target) split() (address, system string) {
+	a, err := bmcaddr.Parse(t.Address)
+	if err != nil || a.System == "" {
+		return t.Address, ""
+	}
+	return a.String(), a.System
 }
 
 // ParseTargets parses a set of BMCs: CIDR prefixes, FIRST-LAST, hosts, host:port and https:// URLs, separated
@@ -94,15 +101,20 @@ func (t *targets) add(item string) error {
 	if first, last, isRange := cutRange(rest); isRange {
 		return t.addRange(first, last, ipmi)
 	}
-	endpoint, err := Endpoint(item, t.port)
+	a, err := parse(item)
 	if err != nil {
 		return err
 	}
+	endpoint := endpointOf(a, t.port)
 	address := strings.TrimRight(item, "/")
-	if !hasPort(address) && t.port != 443 {
-		if address = endpoint; ipmi {
-			address = ipmiPrefix + endpoint
-		}
+	switch {
+	case a.Port() != "" || t.port == 443:
+	case a.System != "":
+		address = a.Scheme + "://" + endpoint + "/redfish/v1/Systems/" + url.PathEscape(a.System)
+	case a.Scheme != bmcaddr.HTTPS:
+		address = a.Scheme + "://" + endpoint
+	default:
+		address = endpoint
 	}
 	return t.append(Target{address, endpoint})
 }
@@ -159,69 +171,50 @@ func itemOf(a netip.Addr, ipmi bool) string {
 }
 
 func (t *targets) append(target Target) error {
-	if t.seen[target.Endpoint] {
+	_, system := target.split()
+	key := target.Endpoint + "/" + system
+	if t.seen[key] {
 		return nil
 	}
 	if len(t.list) == maxTargets {
 		return fmt.Errorf("more than %d BMCs are specified: scan them in batches", maxTargets)
 	}
-	t.seen[target.Endpoint] = true
+	t.seen[key] = true
 	t.list = append(t.list, target)
 	return nil
 }
 
-var hostname = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?\.?$`)
-
 // Endpoint returns a BMC's address as a normalised host:port, so that different spellings are
-// equal. port is for an address without one. With IPMI, 443 means 623.
+// equal. port is for an address without one. 443 means the port of the scheme, such as 623 with IPMI.
 func Endpoint(address string, port uint16) (string, error) {
-	u, err := parse(address)
+	a, err := parse(address)
 	if err != nil {
 		return "", err
 	}
-	if _, ipmi := cutIPMI(address); ipmi && port == 443 {
-		port = ipmiPort
-	}
-	host := u.Hostname()
-	if ip, err := netip.ParseAddr(host); err == nil {
-		host = ip.Unmap().String()
-	} else if host = strings.TrimSuffix(strings.ToLower(host), "."); !hostname.MatchString(host) {
-		return "", errors.New("a BMC address has no usable host: use a form like 10.0.0.11, bmc-01.example.com:443 or https://10.0.0.11")
-	}
-	if u.Port() != "" {
-		number, err := strconv.ParseUint(u.Port(), 10, 16)
-		if err != nil || number == 0 {
-			return "", fmt.Errorf("the BMC address %s has the invalid port %s: use 1 to 65535", host, u.Port())
-		}
-		port = uint16(number)
-	}
-	return net.JoinHostPort(host, strconv.Itoa(int(port))), nil
+	return endpointOf(a, port), nil
 }
 
-// parse parses an address as a URL. Its errors do not contain the address if that may contain a
-// password (I9).
-func parse(address string) (*url.URL, error) {
-	if ip, err := netip.ParseAddr(address); err == nil && ip.Is6() {
-		address = "[" + address + "]"
+func endpointOf(a bmcaddr.Address, port uint16) string {
+	host := strings.TrimSuffix(a.CanonicalHost(), ".")
+	if a.Port() == "" && port != 443 {
+		return net.JoinHostPort(host, strconv.Itoa(int(port)))
 	}
-	if !strings.Contains(address, "://") {
-		address = "https://" + address
-	}
-	u, err := url.Parse(address)
-	switch {
-	case err != nil:
-		return nil, errors.New("a BMC address is invalid: use a form like 10.0.0.11, bmc-01.example.com:443 or https://10.0.0.11")
-	case u.User != nil:
-		return nil, fmt.Errorf("the BMC address of %s contains credentials: use --username, and --password-env or --password-file", u.Hostname())
-	case u.Scheme != "https" && u.Scheme+"://" != ipmiPrefix:
-		return nil, fmt.Errorf("the BMC address of %s does not use HTTPS, so the password would be sent unencrypted: use https://%s", u.Hostname(), u.Host)
-	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-		return nil, fmt.Errorf("the BMC address of %s has a path after the host: remove it", u.Hostname())
-	}
-	return u, nil
+	return net.JoinHostPort(host, strings.TrimLeft(a.PortOrDefault(), "0"))
 }
 
-func hasPort(address string) bool {
-	u, err := parse(address)
-	return err == nil && u.Port() != ""
+// parse adds the remedy to the errors of an address. They name only its host, because the rest may
+// contain a password (I9).
+func parse(address string) (bmcaddr.Address, error) {
+	a, err := bmcaddr.ParseStrict(address)
+	if err == nil {
+		return a, nil
+	}
+	if errors.Is(err, bmcaddr.ErrCredentials) {
+		return a, fmt.Errorf("a BMC address %w: use --username, and --password-env or --password-file", err)
+	}
+	subject := "a BMC address"
+	if readable, unreadable := bmcaddr.Parse(address); unreadable == nil && !errors.Is(err, bmcaddr.ErrMalformed) {
+		subject = "the BMC address of " + readable.Hostname()
+	}
+	return a, fmt.Errorf("%s %w: %s", subject, err, bmcaddr.Remedy(err))
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/talos-provision/provision/internal/input/bmcaddr"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -146,14 +147,11 @@ func usually(seconds int) string {
 
 // bmcURL returns the URL of a BMC's web page, or "" if its address has none.
 func bmcURL(address string) string {
-	if !strings.Contains(address, "://") {
-		address = "https://" + address
-	}
-	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
+	a, err := bmcaddr.Parse(address)
+	if err != nil || a.Scheme == bmcaddr.IPMI {
 		return ""
 	}
-	return u.Scheme + "://" + u.Host + "/"
+	return a.String() + "/"
 }
 
 // firstOf returns the first characters of a text.
