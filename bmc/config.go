@@ -22,6 +22,9 @@ type Config struct {
 	Password string
 	// PasswordSource tells where the password is from, such as a file. The error of a rejected login names it.
 	PasswordSource string
+	// BasicAuth sends the password with every request, and opens no session. It is for BMCs that offer
+	// sessions, but reject every login. IPMI ignores it.
+	BasicAuth bool
 	// IPMIPrivilege is the privilege level of an IPMI session: "operator" or "administrator". Empty means
 	// operator, which RecordConsole raises if the BMC demands it. Redfish ignores it.
 	IPMIPrivilege string

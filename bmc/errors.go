@@ -18,7 +18,7 @@ var (
 	// There is no further log-in, because BMCs lock accounts.
 	ErrUnauthorized = errors.New("the BMC rejected the credentials")
 	// ErrNotTried: the BMC refused this user name and password a short time ago, and was not asked
-	// again. The error is also ErrUnauthorized.
+	// again. The error is also that refusal, usually ErrUnauthorized.
 	ErrNotTried = errors.New("the password was already rejected")
 	// ErrNoAccount: Config has no user name or no password. The BMC was not asked.
 	ErrNoAccount = errors.New("the BMC username or password is missing")
@@ -150,6 +150,9 @@ func (c *Client) explain(operation string, err error) error {
 			break
 		}
 	}
+	if r, ok := errors.AsType[*refusal](err); ok && r.login && errors.Is(r, ErrUnauthorized) {
+		told.Hint += "; if the password works with `curl -u`, set bmc.basicAuth: true (discover: --basic-auth)"
+	}
 	if errors.Is(err, ErrUnauthorized) && c.cfg.PasswordSource != "" {
 		told.Hint += "; the password is from " + c.cfg.PasswordSource
 	}
@@ -189,6 +192,7 @@ type refusal struct {
 	code, text   string
 	notes        []note
 	wrong        bool // the body contains a real error
+	login        bool // the request was to open a session
 	scrub        func(string) string
 }
 
@@ -274,7 +278,7 @@ func (r *refusal) Error() string {
 // Unwrap returns the kinds that follow from the answer.
 func (r *refusal) Unwrap() error {
 	switch {
-	case r.says(passwordChange):
+	case r.says(passwordChange...):
 		return ErrPasswordChange
 	case r.status == 401:
 		return ErrUnauthorized
@@ -288,8 +292,9 @@ func (r *refusal) Unwrap() error {
 	return nil
 }
 
-// passwordChange is the message of a BMC whose password must be changed first.
-const passwordChange = "PasswordChangeRequired"
+// passwordChange are the messages of a BMC whose password must be changed first. iDRACs have their own
+// (dell/iDRAC-Redfish-Scripting#346).
+var passwordChange = []string{"PasswordChangeRequired", "SWC1908"}
 
 // says reports whether the refusal has one of the messages. It ignores the name and version of the
 // registry, which differ between firmware versions.

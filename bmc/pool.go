@@ -63,6 +63,7 @@ type accountKey struct {
 	privilege           string
 	caFile, fingerprint string
 	insecure, legacyTLS bool
+	basicAuth           bool
 	timeouts            Timeouts
 }
 
@@ -182,7 +183,7 @@ func (p *Pool) account(address *url.URL, cfg Config) (*account, error) {
 
 	key := accountKey{
 		scheme: address.Scheme, credentials: newCredentials(cfg), caFile: cfg.CAFile, fingerprint: cfg.Fingerprint,
-		insecure: cfg.Insecure, legacyTLS: cfg.LegacyTLS, timeouts: cfg.Timeouts, privilege: cfg.IPMIPrivilege,
+		insecure: cfg.Insecure, legacyTLS: cfg.LegacyTLS, timeouts: cfg.Timeouts, privilege: cfg.IPMIPrivilege, basicAuth: cfg.BasicAuth,
 	}
 	at.mu.Lock()
 	defer at.mu.Unlock()

@@ -86,6 +86,10 @@ var (
 // ctx ends after the request was sent, login waits for a moment, because a session without its
 // token cannot be closed.
 func (c *Client) login(ctx context.Context) error {
+	if c.cfg.BasicAuth {
+		c.useBasic(ctx, "it is configured")
+		return nil
+	}
 	if c.sessions == "" {
 		c.useBasic(ctx, "the service root shows no sessions")
 		return nil
@@ -109,24 +113,32 @@ func (c *Client) login(ctx context.Context) error {
 	refused := c.refuse(r, a)
 	if a.ok() && !refused.wrong {
 		err := c.adopt(ctx, a)
-		if refused.says(passwordChange) { // this session cannot be used for anything else
+		if refused.says(passwordChange...) { // this session cannot be used for anything else
 			c.denied = refused
 			return refused
 		}
 		return err
 	}
+	return c.reactToRefusedLogin(ctx, refused)
+}
+
+// reactToRefusedLogin changes to Basic authentication if the refusal was not about the account.
+func (c *Client) reactToRefusedLogin(ctx context.Context, refused *refusal) error {
+	refused.login = true
 	switch {
 	case refused.says(sessionsFull...) || refused.mentions("maximum number of user sessions"):
 		c.useBasic(ctx, "the BMC has no free session")
 		c.full = true
 		return nil
-	case a.status == http.StatusNotFound || a.status == http.StatusMethodNotAllowed || a.status == http.StatusNotImplemented:
+	case refused.status == http.StatusNotFound || refused.status == http.StatusMethodNotAllowed || refused.status == http.StatusNotImplemented:
 		c.useBasic(ctx, "the BMC has no session service")
 		return nil
 	case errors.Is(refused, ErrLicence):
+	case errors.Is(refused, ErrPasswordChange):
+		c.deny(refused) // the BMC may count it as a failed login
 	case refused.says("InsufficientPrivilege"):
 		c.denied = refused
-	case a.status == http.StatusUnauthorized, a.status == http.StatusForbidden, refused.says(loginRefusals...):
+	case refused.status == http.StatusUnauthorized, refused.status == http.StatusForbidden, refused.says(loginRefusals...):
 		c.deny(fmt.Errorf("%w: %w", ErrUnauthorized, refused))
 		return c.denied
 	}
@@ -179,7 +191,7 @@ func (c *Client) probeBasic(ctx context.Context) error {
 	case c.full && (a.status == http.StatusUnauthorized || refused.says(sessionsFull...)):
 		c.denied = fmt.Errorf("%w, and does not accept Basic authentication either: %s", ErrSessionLimit, refused.Error())
 		return c.denied
-	case a.status == http.StatusUnauthorized, refused.says(passwordChange):
+	case a.status == http.StatusUnauthorized, refused.says(passwordChange...):
 		return refused
 	}
 	return nil

@@ -66,6 +66,10 @@ var fields = []field{
 		doc: "Host, host:port or https URL of the BMC, or ipmi://host[:port] for one without Redfish; http:// only on loopback. With it a node needs no serial: its identity is read from the BMC.",
 	},
 	{
+		path: "bmc.basicAuth", kind: flag, example: "true", set: func(n *Node, v value) { n.BMC.BasicAuth = v.flag },
+		doc: "Use HTTP Basic authentication, for a BMC that offers Redfish sessions but rejects every login.",
+	},
+	{
 		path: "bmc.boot", format: bootFormat, example: "uefi-http", set: func(n *Node, v value) { n.BMC.Boot = v.text },
 		doc: "Boot method: pxe (default), uefi-http or virtual-media.",
 	},

@@ -143,6 +143,7 @@ type BMC struct {
 	PasswordEnv     string   `json:"passwordEnv,omitempty"`
 	PasswordFile    string   `json:"passwordFile,omitempty"`
 	PasswordCommand []string `json:"passwordCommand,omitempty"` // runs without a shell, see Password
+	BasicAuth       bool     `json:"basicAuth,omitempty"`       // instead of a Redfish session
 	IPMIPrivilege   string   `json:"ipmiPrivilege,omitempty"`   // operator (default) or administrator
 	Insecure        bool     `json:"insecure,omitempty"`
 	CAFile          string   `json:"caFile,omitempty"`

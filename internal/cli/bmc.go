@@ -57,6 +57,7 @@ func (c *bmcCommands) bindFlags(root *cobra.Command) {
 	f.StringVar(&b.PasswordEnv, "password-env", "", "with --address: environment variable that holds the password")
 	f.StringVar(&b.PasswordFile, "password-file", "", "with --address: file that holds the password")
 	f.StringVar(&c.given.passwordCommand, "password-command", "", "with --address: command that prints the password; split at spaces, and run without a shell")
+	f.BoolVar(&b.BasicAuth, "basic-auth", false, "with --address: use HTTP Basic authentication instead of a session")
 	f.BoolVar(&b.Insecure, "insecure", false, "with --address: accept any certificate")
 	f.StringVar(&b.CAFile, "ca-file", "", "with --address: PEM file of the CA that signed the certificate")
 	f.StringVar(&b.Fingerprint, "fingerprint", "", "with --address: SHA-256 of the certificate's public key, in base64 or hex; only that key is accepted")

@@ -13,7 +13,7 @@ import (
 // adHocFlags are allowed only with --address, because the inventory describes the BMC of a node.
 var adHocFlags = []string{
 	"username", "password-env", "password-file", "password-command", "insecure", "ca-file", "fingerprint",
-	"legacy-tls", "system", "boot-mode", "bmc-timeout", "ipmi-privilege",
+	"legacy-tls", "system", "boot-mode", "bmc-timeout", "ipmi-privilege", "basic-auth",
 }
 
 // targets returns the BMCs that the command line names, and all nodes of the inventory. There are none with --address.

@@ -55,7 +55,7 @@ var flagGroups = []struct {
 	{"Network Flags", []string{"addresses", "bond", "bond-members", "dns", "gateway", "mtu", "vlan"}},
 	{"Kubernetes Network Flags", []string{"cni", "kube-proxy", "pod-subnet", "service-subnet"}},
 	{"Machine Config Flags", []string{"patches", "plain-key", "secret-key", "version-contract"}},
-	{"BMC Login Flags", []string{"bmc-password-file", "bmc-username", "ipmi-privilege", "password-command", "password-env", "password-file", "username"}},
+	{"BMC Login Flags", []string{"basic-auth", "bmc-password-file", "bmc-username", "ipmi-privilege", "password-command", "password-env", "password-file", "username"}},
 	{"BMC Connection Flags", []string{"bmc-timeout", "ca-file", "fingerprint", "insecure", "legacy-tls", "port", "trace"}},
 	{"Order Flags", []string{"all-at-once", "canary", "max-failures", "max-unavailable", "order"}},
 	{"Drain Flags", []string{"evict-bare-pods", "keep-emptydir", "kubeconfig", "no-drain"}},

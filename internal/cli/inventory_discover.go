@@ -30,7 +30,7 @@ type discoverFlags struct {
 	privilege                                                     string
 	port                                                          uint16
 	timeout                                                       time.Duration
-	insecure, write, install                                      bool
+	basicAuth, insecure, write, install                           bool
 	changed                                                       func(flag string) bool
 	completion                                                    completion
 }
@@ -92,6 +92,7 @@ func (f *discoverFlags) addBMCFlags(p *pflag.FlagSet) {
 	p.StringVar(&f.username, "username", "", "BMC username")
 	p.StringVar(&f.passwordEnv, "password-env", "", "environment variable that holds the password")
 	p.StringVar(&f.passwordFile, "password-file", "", "file that holds the password")
+	p.BoolVar(&f.basicAuth, "basic-auth", false, "use HTTP Basic authentication instead of a session")
 	p.StringVar(&f.caFile, "ca-file", "", "PEM file of the CA that signed the BMC certificates")
 	p.BoolVar(&f.insecure, "insecure", false, "accept any certificate")
 	privilegeFlag(p, &f.privilege, "")
@@ -258,6 +259,9 @@ func (f discoverFlags) applyTo(b inventory.BMC) inventory.BMC {
 	if f.passwordEnv != "" || f.passwordFile != "" {
 		b.PasswordEnv, b.PasswordFile, b.PasswordCommand = f.passwordEnv, f.passwordFile, nil
 	}
+	if f.changed("basic-auth") {
+		b.BasicAuth = f.basicAuth
+	}
 	if f.changed("insecure") || f.caFile != "" {
 		b.Insecure, b.CAFile = f.insecure, f.caFile
 	}
@@ -273,6 +277,7 @@ func (f discoverFlags) newFields(defaults inventory.BMC) []discovery.Field {
 		{"bmc.username", b.Username, defaults.Username},
 		{"bmc.passwordEnv", b.PasswordEnv, defaults.PasswordEnv},
 		{"bmc.passwordFile", b.PasswordFile, defaults.PasswordFile},
+		{"bmc.basicAuth", strconv.FormatBool(b.BasicAuth), strconv.FormatBool(defaults.BasicAuth)},
 		{"bmc.ipmiPrivilege", b.IPMIPrivilege, defaults.IPMIPrivilege},
 		{"bmc.insecure", strconv.FormatBool(b.Insecure), strconv.FormatBool(defaults.Insecure)},
 		{"bmc.caFile", b.CAFile, defaults.CAFile},

@@ -29,7 +29,7 @@ var anchors = []string{"serial", "boardSerial", "uuid", "mac", "macs"}
 var lists = []string{"macs", "bmc.passwordCommand", "bond.members", "configPatches", "legacySections"}
 
 // flags are the keys whose values are true or false.
-var flags = []string{"bmc.insecure", "install", "secureBoot"}
+var flags = []string{"bmc.basicAuth", "bmc.insecure", "install", "secureBoot"}
 
 // isList and isFlag report whether the value is not a text.
 func (f Field) isList() bool { return slices.Contains(lists, f.Name) && len(f.Values) > 0 }

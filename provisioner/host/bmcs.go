@@ -34,7 +34,7 @@ func (h *Host) dial(ctx context.Context, n inventory.Node) (install.BMC, error) 
 // BMC describes a BMC as the inventory does, without the password.
 func BMC(b inventory.BMC) bmc.Config {
 	c := bmc.Config{
-		Address: b.Address, Username: b.Username, Insecure: b.Insecure, CAFile: b.CAFile, Fingerprint: b.Fingerprint,
+		Address: b.Address, Username: b.Username, BasicAuth: b.BasicAuth, Insecure: b.Insecure, CAFile: b.CAFile, Fingerprint: b.Fingerprint,
 		LegacyTLS: b.LegacyTLS, System: b.System, BootMode: b.BootMode, Boot: bmc.BootKind(b.Boot), IPMIPrivilege: b.IPMIPrivilege,
 	}
 	switch {

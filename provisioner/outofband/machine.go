@@ -45,7 +45,7 @@ var fieldFlags = strings.NewReplacer(
 	"bmc.fingerprint", "--fingerprint", "bmc.username", "--username", "bmc.system", "--system",
 	"bmc.passwordEnv", "--password-env", "bmc.passwordFile", "--password-file", "bmc.passwordCommand", "--password-command",
 	"bmc.bootMode", "--boot-mode", "bmc.address", "--address", "bmc.timeout", "--bmc-timeout",
-	"bmc.ipmiPrivilege", "--ipmi-privilege",
+	"bmc.ipmiPrivilege", "--ipmi-privilege", "set bmc.basicAuth: true (discover: --basic-auth)", "pass --basic-auth",
 )
 
 // errorText returns the text of an error. For a BMC at --address, it names flags in place of fields.

@@ -23,7 +23,7 @@ var harmless = strings.Fields(`
 	addresses installDiskModel
 	bond.members bond.mode dns0 dns1 gateway interface ip mtu netmask ntp vip vlan
 	bmc.boot bmc.bootMode bmc.fingerprint bmc.insecure bmc.legacyTLS bmc.system bmc.username
-	bmc.ipmiPrivilege bmc.neverOff bmc.timeout
+	bmc.basicAuth bmc.ipmiPrivilege bmc.neverOff bmc.timeout
 	power.driver power.parameters
 	schematic.owner schematic.overlay.image schematic.overlay.name schematic.overlay.options
 	schematic.customization.bootloader schematic.customization.diskImage.sectorSize
