@@ -59,6 +59,12 @@ func (d *driveDocument) inserted() bool {
 	return d.Image != ""
 }
 
+// disconnected reports whether the drive claims a medium that is not connected. It may really have
+// one, as with HPE's iLO emulator.
+func (d *driveDocument) disconnected() bool {
+	return !d.inserted() && strings.EqualFold(string(d.Inserted), "true")
+}
+
 // holds reports whether the machine sees this image. Some BMCs show only its file name, or escape
 // the URI differently.
 func (d *driveDocument) holds(uri string) bool {

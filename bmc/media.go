@@ -1,6 +1,7 @@
 package bmc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,7 +131,8 @@ func (c *Client) eject(ctx context.Context, uri string) error {
 	var all error
 	for _, d := range drives {
 		mine := own != "" || uri != "" && d.holds(uri) || uri == "" && webURI(string(d.Image))
-		if !mine || !d.inserted() {
+		empty := !d.inserted() && !d.disconnected()
+		if !mine || empty {
 			continue
 		}
 		all = errors.Join(all, c.changeDrive(ctx, d, d.ejections(), func(d *driveDocument) bool { return !d.inserted() }))
@@ -149,6 +151,7 @@ func ending(ctx context.Context, err error) bool {
 // changeDrive tries the requests in turn until the drive shows the wanted state.
 func (c *Client) changeDrive(ctx context.Context, d *driveDocument, ways []driveWrite, done func(*driveDocument) bool) error {
 	var last error
+	var unkept error // says more than the refusal of a later fallback
 	tries := 0
 	for _, way := range ways {
 		tags := append(tagForms(d.etag, false), tagForms("", true)...)
@@ -180,9 +183,10 @@ func (c *Client) changeDrive(ctx context.Context, d *driveDocument, ways []drive
 			if now != nil {
 				d = now
 			}
-			if last = err; err == nil {
-				last = fmt.Errorf("it accepted %s %s and shows %s", way.method, way.path, d)
+			if err == nil {
+				unkept = fmt.Errorf("it accepted %s %s and shows %s", way.method, way.path, d)
 			}
+			last = cmp.Or(unkept, err)
 			if refused && r.busy() {
 				if err := sleep(ctx, max(c.cfg.Timeouts.Poll, r.after)); err != nil {
 					return fmt.Errorf("%w: %w; last: %w", ErrMediaRefused, err, last)
@@ -249,6 +253,9 @@ func (c *Client) lookAtDrive(ctx context.Context, path string, looks int, done f
 
 // String describes the state of a drive, for an error.
 func (d *driveDocument) String() string {
+	if d.disconnected() {
+		return "a medium that is inserted, but NotConnected"
+	}
 	if !d.inserted() {
 		return "an empty drive"
 	}

@@ -172,6 +172,19 @@ func TestEmptyDriveThatShowsAnImageIsEmpty(t *testing.T) {
 	wantWrites(t, s, `{"Image":"`+isoURI+`"}`)
 }
 
+func TestAMediumThatStaysDisconnectedIsNamedAndCanBeEjected(t *testing.T) {
+	t.Parallel()
+	s := mediaScript(t, "Acme", drive("", false, true, ""))
+	s.on[insertCD] = s.puts(drive(isoURI, true, true, `,"ConnectedVia":"NotConnected"`))
+	s.on[patchCD] = first(maxMediaTries, reply{status: http.StatusMethodNotAllowed})
+	if err := s.run(t, s.config(t), insertISO); !errors.Is(err, ErrMediaRefused) || !strings.Contains(err.Error(), "NotConnected") {
+		t.Errorf("error is %v", err)
+	}
+	if err := dial(t, s.config(t)).EjectMedia(t.Context()); err != nil || s.count(ejectCD) != 1 {
+		t.Errorf("%d ejections, want 1; error %v", s.count(ejectCD), err)
+	}
+}
+
 // The BMC accepts the medium but does not show it, refuses it, has no drive, or has no licence.
 func TestMediumThatDoesNotComeIsAnError(t *testing.T) {
 	t.Parallel()
