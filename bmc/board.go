@@ -87,15 +87,30 @@ func (c *Client) cardBoard(sys *systemDocument) func(context.Context, vendor, []
 	}
 }
 
-// serialAt returns the SerialNumber of a resource, or "".
-func (c *Client) serialAt(ctx context.Context, path string) (serial, where string) {
+// addFRUBoard reads the board serial in ASRock Rack's FruInfo, which is all that such a board shows
+// while it is off. SMBIOS may have another one, so it is left out if the machine is identified without it.
+func (c *Client) addFRUBoard(ctx context.Context, sys *systemDocument, id *Identity) {
+	path := below(sys.path, string(sys.FRU))
+	needed := !id.Facts.HasHardware() || c.cfg.Expected.BoardSerial != ""
+	if path == "" || id.Facts.BoardSerial != "" || !needed {
+		return
+	}
+	if serial, where := c.serialAt(ctx, path, "Board"); serial != "" {
+		id.Facts.BoardSerial = serial
+		id.Sources["boardSerial"] = where
+	}
+}
+
+// serialAt returns the SerialNumber of a resource, or of an object within it, or "".
+func (c *Client) serialAt(ctx context.Context, path string, within ...string) (serial, where string) {
 	var raw json.RawMessage
 	if _, err := c.fetch(ctx, request{method: http.MethodGet, path: path}, 2, &raw); err != nil {
 		c.log.DebugContext(ctx, "skipping a board", "path", path, "reason", err)
 		return "", ""
 	}
-	if s := lookup(raw, "SerialNumber"); !identity.IsPlaceholder(s) {
-		return s, path + "#/SerialNumber"
+	keys := slices.Concat(within, []string{"SerialNumber"})
+	if s := lookup(raw, keys...); !identity.IsPlaceholder(s) {
+		return s, path + "#/" + strings.Join(keys, "/")
 	}
 	return "", ""
 }

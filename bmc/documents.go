@@ -103,6 +103,7 @@ type systemDocument struct {
 	Bios         link                  `json:"Bios"`
 	SecureBoot   link                  `json:"SecureBoot"`
 	Storage      link                  `json:"Storage"`
+	FRU          link                  `json:"FruInfo"` // ASRock Rack
 	Logs         link                  `json:"LogServices"`
 	Links        object[struct {
 		Chassis  list[link] `json:"Chassis"`

@@ -21,6 +21,9 @@ type Identity struct {
 	Model  string
 	// System is the Id of the ComputerSystem.
 	System string
+	// Name is the Name of the ComputerSystem. For a virtual machine, it is the hypervisor's name for it.
+	// It is not part of the JSON form.
+	Name string
 	// Facts contain no placeholders. Unset values are empty.
 	Facts      identity.Facts
 	PowerState PowerState
@@ -90,7 +93,7 @@ func (c *Client) describe(ctx context.Context, sys *systemDocument) (Identity, e
 		chassis = append(chassis, c.enclosuresOf(ctx, v)...)
 	}
 	id := Identity{
-		Vendor: told(v.name), Model: told(string(sys.Model)), System: sys.id(),
+		Vendor: told(v.name), Model: told(string(sys.Model)), System: sys.id(), Name: string(sys.Name),
 		PowerState: powerState(sys.PowerState), Sources: map[string]string{},
 	}
 	for fact, property := range map[string]string{"vendor": "Manufacturer", "model": "Model", "powerState": "PowerState"} {
@@ -121,6 +124,7 @@ func (c *Client) describe(ctx context.Context, sys *systemDocument) (Identity, e
 		}
 	}
 	c.readMACs(ctx, v, sys, chassis, &id)
+	c.addFRUBoard(ctx, sys, &id)
 	return id, context.Cause(ctx)
 }
 

@@ -3,6 +3,7 @@ package bmc
 import (
 	"context"
 	"crypto/sha256"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -80,6 +81,8 @@ type account struct {
 	warned    sync.Map             // the paths for which an odd answer was logged
 	root      rootDocument         // not written after the log-in
 	tape      atomic.Pointer[tape] // the latest recording of the console
+
+	certificate atomic.Pointer[x509.Certificate] // of the latest connection
 
 	// These are protected by endpoint.mu.
 	users int
@@ -197,6 +200,7 @@ func (p *Pool) account(address *url.URL, cfg Config) (*account, error) {
 			transport.DialContext = p.DialContext
 		}
 		a = &account{key: key, at: at, gate: at.gate, transport: transport, secrets: newSecrets(cfg.Username, cfg.Password)}
+		a.recordCertificates(transport.TLSClientConfig)
 		at.accounts[key] = a
 	}
 	a.users++

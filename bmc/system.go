@@ -287,7 +287,7 @@ func bootable(systems []*systemDocument) []*systemDocument {
 // summary describes a system for a person who has to choose.
 func (s *systemDocument) summary() string {
 	var about []string
-	for _, v := range []string{string(s.Model), string(s.SerialNumber)} {
+	for _, v := range []string{string(cmp.Or(s.Model, s.Name)), string(s.SerialNumber)} {
 		if v = told(v); v != "" {
 			about = append(about, v)
 		}

@@ -84,6 +84,30 @@ func Fingerprint(certificate *x509.Certificate) string {
 	return bmcaddr.Fingerprint(sha256.Sum256(certificate.RawSubjectPublicKeyInfo)).String()
 }
 
+// Fingerprint returns the fingerprint of the key that the BMC presented last, or "" without TLS.
+func (c *Client) Fingerprint() string {
+	if certificate := c.certificate.Load(); certificate != nil {
+		return Fingerprint(certificate)
+	}
+	return ""
+}
+
+// recordCertificates keeps the certificate of each connection that has passed the configured checks.
+func (a *account) recordCertificates(c *tls.Config) {
+	verify := c.VerifyConnection
+	c.VerifyConnection = func(state tls.ConnectionState) error {
+		if verify != nil {
+			if err := verify(state); err != nil {
+				return err
+			}
+		}
+		if len(state.PeerCertificates) > 0 {
+			a.certificate.Store(state.PeerCertificates[0])
+		}
+		return nil
+	}
+}
+
 // parseFingerprint converts a fingerprint to the form that Fingerprint returns.
 func parseFingerprint(s string) (string, error) {
 	if sum, ok := bmcaddr.ParseFingerprint(s); ok {

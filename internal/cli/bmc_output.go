@@ -149,9 +149,9 @@ func (c *bmcCommands) printInfoArray(r *bmcRun) error {
 // printFacts prints a table with the facts of one machine.
 func (c *bmcCommands) printFacts(m *outofband.Machine) error {
 	id := m.Identity
-	rows := make([][]string, 0, 9+len(id.Facts.MACs))
+	rows := make([][]string, 0, 10+len(id.Facts.MACs))
 	for _, v := range []struct{ name, value, source string }{
-		{"vendor", id.Vendor, "vendor"}, {"model", id.Model, "model"}, {"system", id.System, ""},
+		{"vendor", id.Vendor, "vendor"}, {"model", id.Model, "model"}, {"system", id.System, ""}, {"name", id.Name, ""},
 		{"serial", id.Facts.Serial, "serial"}, {"board serial", id.Facts.BoardSerial, "boardSerial"},
 		{"chassis serial", id.Facts.ChassisSerial, "chassisSerial"}, {"uuid", cmp.Or(id.Facts.UUID, id.Facts.GUID), "uuid"},
 		{"power", string(id.PowerState), "powerState"}, {"boot", bootText(&id.Boot), "boot"},

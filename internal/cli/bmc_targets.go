@@ -2,11 +2,13 @@ package cli
 
 import (
 	"context"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/outofband"
 )
 
@@ -48,6 +50,15 @@ func (c *bmcCommands) targets(ctx context.Context, conf settings.File) ([]outofb
 		targets = append(targets, outofband.Target{Node: n, BMC: n.BMC})
 	}
 	return targets, tree.Nodes, nil
+}
+
+// checkBMCURLs refuses the URLs of a list that discover would refuse. Other items may name a file that is not there yet.
+func checkBMCURLs(list string) error {
+	if !strings.Contains(list, "://") {
+		return nil
+	}
+	_, err := discovery.ParseTargets(list, 0, isRegular, os.ReadFile)
+	return err
 }
 
 // selects reports whether the command line names nodes. --exclude alone does not.

@@ -30,7 +30,7 @@ type discoverFlags struct {
 	privilege                                                     string
 	port                                                          uint16
 	timeout                                                       time.Duration
-	basicAuth, insecure, write, install                           bool
+	basicAuth, insecure, pin, write, install                      bool
 	changed                                                       func(flag string) bool
 	completion                                                    completion
 }
@@ -60,8 +60,8 @@ in the new files, except passwords.
 Writes are atomic per file, and never overwrite concurrent edits. Nothing is written if
 the resulting inventory would be invalid.
 
--o json prints one document: bmcs (address, system, status, facts, node, file, action,
-reason), chassis (serials, nodes, toldApartBy, values), files (file, new, diff), written
+-o json prints one document: bmcs (address, system, name, status, facts, node, file,
+action, reason), chassis (serials, nodes, toldApartBy, values), files (file, new, diff), written
 and stopped.
 
 Exit status: 0 done; 1 no BMC responded, one rejected the credentials, or the scan was
@@ -80,6 +80,7 @@ and need your decision, and the others were written.`,
 	f.addBMCFlags(p)
 	p.StringVar(&f.nameFormat, "name-format", "node-%02d", "name pattern for new nodes; numbering continues after the highest number in the cluster")
 	p.BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next run of the cluster installs them")
+	p.BoolVar(&f.pin, "pin", false, "save the key that each BMC presents as bmc.fingerprint, unless the node has one")
 	f.completion.addFlags(p)
 	p.BoolVar(&f.write, "write", false, "write the files, instead of showing what would be written")
 	return c
@@ -139,7 +140,7 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 	}
 	d := &discoveryResult{app: a, dir: s.config.Inventory, stopped: stopped}
 	d.report, err = discovery.Propose(seen, s.tree, discovery.Options{
-		Inventory: s.config.Inventory, Cluster: a.flags.cluster, NameFormat: f.nameFormat, BMC: fields, Install: f.install,
+		Inventory: s.config.Inventory, Cluster: a.flags.cluster, NameFormat: f.nameFormat, BMC: fields, Install: f.install, Pin: f.pin,
 	})
 	if err == nil && f.completion.complete {
 		err = f.completion.apply(s, &d.report)
@@ -287,19 +288,4 @@ func (f discoverFlags) newFields(defaults inventory.BMC) []discovery.Field {
 		}
 	}
 	return fields
-}
-
-// printSighting prints the progress. It prints a line for each BMC that answers, and sometimes one while nothing in a
-// network answers.
-func (a *app) printSighting(done, total int, s discovery.Sighting) {
-	const interval = 256
-	switch {
-	case s.Status == discovery.Answered:
-		id := s.Identity
-		say(a.errOut, "[%d/%d] %s  %s %s\n", done, total, s.Address, id.Vendor, id.Model)
-	case s.Status == discovery.Refused || s.Status == discovery.Failed:
-		say(a.errOut, "[%d/%d] %s  %s\n", done, total, s.Address, s.Status)
-	case done%interval == 0:
-		say(a.errOut, "[%d/%d]\n", done, total)
-	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -99,7 +100,7 @@ func (d *discoveryResult) print(write bool, answered int) error {
 	for _, p := range d.report.Proposals {
 		if p.Status == discovery.Answered {
 			facts := p.Identity.Facts
-			row := []string{p.Where(), p.Name, string(p.Action), facts.Serial, facts.BoardSerial, facts.UUID, p.Identity.Vendor + " " + p.Identity.Model}
+			row := []string{p.Where(), p.Name, string(p.Action), facts.Serial, facts.BoardSerial, facts.UUID, p.Identity.Vendor + " " + p.Identity.Model, p.Identity.Name}
 			for i, cell := range row {
 				row[i] = orDash(strings.TrimSpace(cell))
 			}
@@ -107,7 +108,7 @@ func (d *discoveryResult) print(write bool, answered int) error {
 		}
 	}
 	if len(rows) > 0 {
-		if err := table(d.out, []string{"BMC", "NODE", "ACTION", "SERIAL", "BOARD SERIAL", "UUID", "MACHINE"}, rows); err != nil {
+		if err := table(d.out, []string{"BMC", "NODE", "ACTION", "SERIAL", "BOARD SERIAL", "UUID", "MACHINE", "NAME"}, rows); err != nil {
 			return err
 		}
 	}
@@ -216,6 +217,7 @@ func (d *discoveryResult) ranges(s discovery.Status) []string {
 type bmcJSON struct {
 	Address string            `json:"address"`
 	System  string            `json:"system,omitempty"`
+	Name    string            `json:"name,omitempty"`
 	Status  discovery.Status  `json:"status"`
 	Error   string            `json:"error,omitempty"`
 	Vendor  string            `json:"vendor,omitempty"`
@@ -244,7 +246,7 @@ func (d *discoveryResult) json() error {
 	}{BMCs: []bmcJSON{}, Chassis: append([]discovery.Chassis{}, d.report.Chassis...), Files: []fileJSON{}, Written: append([]string{}, d.written...), Stopped: d.stopped}
 	for _, p := range d.report.Proposals {
 		b := bmcJSON{
-			Address: p.Address, System: p.System(), Status: p.Status, Vendor: p.Identity.Vendor, Model: p.Identity.Model, Facts: p.Identity.Facts,
+			Address: p.Address, System: p.System(), Name: p.Identity.Name, Status: p.Status, Vendor: p.Identity.Vendor, Model: p.Identity.Model, Facts: p.Identity.Facts,
 			Node: p.Name, File: p.File, Action: p.Action, Fields: p.Fields, Reason: p.Reason, Notes: p.Notes,
 		}
 		if p.Err != nil {
@@ -256,4 +258,21 @@ func (d *discoveryResult) json() error {
 		document.Files = append(document.Files, fileJSON{c.File, c.IsNew(), c.Diff()})
 	}
 	return d.printJSON(document)
+}
+
+// printSighting prints the progress. It prints a line for each BMC that answers, and sometimes one while nothing in a
+// network answers.
+func (a *app) printSighting(done, total int, s discovery.Sighting) {
+	const interval = 256
+	switch {
+	case s.Status == discovery.Answered:
+		id := s.Identity
+		say(a.errOut, "[%d/%d] %s  %s %s\n", done, total, s.Address, id.Vendor, cmp.Or(id.Model, id.Name))
+	case s.Node == nil && errors.Is(s.Err, bmc.ErrAmbiguousSystem) && len(s.Systems) > 1: // each is asked next
+		say(a.errOut, "[%d/%d] %s  %d systems\n", done, total, s.Address, len(s.Systems))
+	case s.Status == discovery.Refused || s.Status == discovery.Failed:
+		say(a.errOut, "[%d/%d] %s  %s\n", done, total, s.Address, s.Status)
+	case done%interval == 0:
+		say(a.errOut, "[%d/%d]\n", done, total)
+	}
 }

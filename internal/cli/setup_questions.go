@@ -51,7 +51,7 @@ var questions = []question[setup]{
 				return fmt.Errorf("%q is neither a network nor a comma-separated list of addresses", answer)
 			}
 			s.bmcs = answer
-			return nil
+			return checkBMCURLs(answer)
 		},
 	},
 	{

@@ -143,11 +143,26 @@ func tellApart(names []string, facts map[string][]identity.Facts) Chassis {
 		{identity.KeySerial, func(f identity.Facts) []string { return []string{identity.NormalizeSerial(f.Serial)} }},
 	} {
 		if values, ok := distinct(names, facts, kind.values); ok {
+			if kind.key == identity.KeyUUID {
+				for i, name := range names {
+					values[i] = findReportedUUID(facts[name], values[i])
+				}
+			}
 			found.ToldApartBy, found.Values = kind.key, values
 			return found
 		}
 	}
 	return found
+}
+
+// findReportedUUID returns a UUID as the BMC wrote it. The normalised one may have its bytes swapped.
+func findReportedUUID(facts []identity.Facts, normalised string) string {
+	for _, f := range slices.Backward(facts) {
+		if identity.NormalizeUUID(f.UUID) == normalised {
+			return f.UUID
+		}
+	}
+	return normalised
 }
 
 // distinct returns a value for each machine that no other one has.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/input/bmcaddr"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 )
@@ -67,6 +68,8 @@ type Options struct {
 	BMC []Field
 	// Install marks new nodes install: true.
 	Install bool
+	// Pin gives each node without bmc.fingerprint that of the key which its BMC presented.
+	Pin bool
 }
 
 // Report is the result of a scan.
@@ -286,6 +289,12 @@ func (d *decider) fields(p *Proposal) {
 		p.Fields = append(p.Fields, d.options.BMC...)
 	}
 	add("bmc.system", has.BMC.System, p.System())
+	if d.options.Pin {
+		add("bmc.fingerprint", p.BMC.Fingerprint, p.fingerprint)
+	}
+	if !facts.HasHardware() {
+		p.Notes = append(p.Notes, "it reports no serial, UUID or MAC, so every run will hold this node: "+bmcaddr.RemedyWithoutIdentity(p.Address))
+	}
 	switch {
 	case p.Node == nil:
 	case len(p.Fields) == 0:

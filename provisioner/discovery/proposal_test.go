@@ -198,3 +198,14 @@ func TestExistingFilesArePatchedAndKeepTheirComments(t *testing.T) {
 	}
 	load(t, dir)
 }
+
+func TestUUIDsThatTellMachinesApartAreShownAsReported(t *testing.T) {
+	t.Parallel()
+	want := []string{"f1020304-0506-4708-8000-0cc47a000001", "010203f4-0506-4708-8000-0cc47a000002"}
+	report, _ := propose(t, nil,
+		saw("10.0.0.1", identity.Facts{ChassisSerial: "C4CHASSIS", UUID: want[0]}),
+		saw("10.0.0.2", identity.Facts{ChassisSerial: "C4CHASSIS", UUID: want[1]}))
+	if len(report.Chassis) != 1 || !cmp.Equal(report.Chassis[0].Values, want) {
+		t.Errorf("got %+v, want the values %v", report.Chassis, want)
+	}
+}

@@ -46,6 +46,8 @@ type Sighting struct {
 	Err      error        // otherwise
 	// Systems are the machines behind the BMC, if there are several.
 	Systems []string
+
+	fingerprint string // of the BMC's key; "" without TLS
 }
 
 // System is the name of the machine if its BMC has several, or the target names it. Otherwise it is "".
@@ -190,6 +192,9 @@ func (r *run) identify(ctx context.Context, s *Sighting) {
 	s.Identity, err = client.Identify(ctx)
 	if err == nil || errors.Is(err, bmc.ErrAmbiguousSystem) {
 		s.Systems = r.systems(ctx, s.Job, client)
+	}
+	if secured, ok := client.(interface{ Fingerprint() string }); ok {
+		s.fingerprint = secured.Fingerprint()
 	}
 	s.Err = errors.Join(err, client.Close(ctx))
 }

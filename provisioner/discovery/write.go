@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -57,7 +58,7 @@ func (d *decider) changes() ([]Change, error) {
 
 // found describes where the machine was found.
 func (p *Proposal) found() string {
-	return "Found at " + p.Where() + ": " + strings.TrimSpace(p.Identity.Vendor+" "+p.Identity.Model)
+	return "Found at " + p.Where() + ": " + strings.TrimSpace(p.Identity.Vendor+" "+cmp.Or(p.Identity.Model, p.Identity.Name))
 }
 
 func describe(fields []Field) string {

@@ -58,7 +58,7 @@ func checkBMCs(ctx context.Context, h *host) []Finding {
 	if len(targets) == 0 {
 		return nil
 	}
-	summary := ok("", fmt.Sprintf("%d of %d BMCs can be reached over TLS", len(targets)-len(bad), len(targets)))
+	summary := ok("", fmt.Sprintf("%d of %d BMCs can be reached", len(targets)-len(bad), len(targets)))
 	if len(targets) > 1 && len(bad) == len(targets) {
 		summary = fail("", summary.Message+": "+subjectsOf(bad), "check that this host has a route to the BMCs' network, and that TCP 443 is open")
 	}

@@ -114,7 +114,7 @@ func TestEveryBMCIsReachedAndItsCertificateJudged(t *testing.T) {
 			found := checkBMCs(t.Context(), newHost(Options{BMCs: []BMC{b, b}}))
 			sound(t, found)
 			switch {
-			case tc.says == "" && (len(found) != 1 || found[0].Message != "1 of 1 BMCs can be reached over TLS"):
+			case tc.says == "" && (len(found) != 1 || found[0].Message != "1 of 1 BMCs can be reached"):
 				t.Errorf("found %+v", found)
 			case tc.says != "" && (len(found) != 2 || found[1].Result != Fail || !strings.Contains(found[1].Message, tc.says)):
 				t.Errorf("found %+v, want: %s", found, tc.says)

@@ -48,7 +48,7 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	if p = c.judgeData(ctx, c.judgeConfig(ctx, p, m), m, request, unfinished); p.Was != "" {
 		p.Reason = "was " + p.Was + "; " + p.Reason
 	}
-	p.Reason += p.lackNote()
+	p.Reason += p.lackNote() + describeSystemName(m.BMC)
 	if change := m.BMC.ModeChange.String(); change != "" && p.Action == ActionInstall {
 		p.Warnings = append(p.Warnings, change)
 	}

@@ -176,7 +176,8 @@ func (f *Fleet) Verify(n inventory.Node, reported identity.Facts) (identity.Verd
 	// If the inventory has a serial, the BMC must confirm it. The BMC need not confirm a UUID or a
 	// MAC, because many BMCs do not list network cards. But it must not contradict them.
 	key, agrees, reason := identity.Compare([]identity.Facts{n.Facts()}, reported)
-	if !agrees && (key != "" || n.Serial != "" || n.BoardSerial != "") {
+	mustAgree := key != "" || n.Serial != "" || n.BoardSerial != ""
+	if mustAgree && !agrees && !reported.Empty() { // an empty report matches no node below
 		return identity.Verdict{}, fmt.Errorf("the BMC at %s is not %s's: %s", n.BMC.Address, n.Name, reason)
 	}
 	verdict := f.Match(reported)

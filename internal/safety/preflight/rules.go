@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/input/bmcaddr"
 	"github.com/talos-provision/provision/internal/safety/observation"
 )
 
@@ -89,6 +90,9 @@ func begunAsReset(r request) (text, hint string) {
 
 func conflict(r request) (text, hint string) {
 	hint = "fix the serials, ip or bmc.address in the inventory, or the cabling"
+	if !r.Manual() && r.BMCErr == nil && r.Facts.Empty() {
+		hint = bmcaddr.RemedyWithoutIdentity(r.Node.BMC.Address)
+	}
 	if r.action&Manual != 0 {
 		hint += "; --address reaches a BMC without the inventory"
 	}
