@@ -63,6 +63,7 @@ nav:
 - Start:
   - index.md
   - quickstart.md
+  - virtual-machines.md
   - basics.md
   - concepts.md
   - unproven.md

@@ -10,6 +10,8 @@ var rules = []rule{
 	{page: "README.md", match: re(`provision (plan|config diff)`), way: elsewhere, by: "TestTheReadmeShowsRealFilesAndOutput"},
 	{page: "README.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestTheReadmeTakesARackToReady"},
 
+	{page: "docs/virtual-machines.md", match: re(`.*`), way: excused, by: "need libvirt and sushy-tools"},
+
 	// Replaced programs stand for those that would change the host during the installation.
 	{match: re(`sha256sum --check .*|tar -xzf provision_VERSION_linux_amd64\.tar\.gz`), way: excused, by: "a downloaded release"},
 	{match: re(`make (deb|image)`), way: executed},
