@@ -88,7 +88,7 @@ func checkInterface(_ context.Context, h *host, name string) []Finding {
 	}
 	// Drivers without a link state report "unknown", for example for loopback and tunnels.
 	if state := operState(link.Name); state != "up" && state != "unknown" && state != "" {
-		return []Finding{fail(link.Name, "it has no link: "+state, "plug the cable in, or check the switch port")}
+		return []Finding{judgeMissingLink(os.DirFS("/sys/class/net"), link.Name, state)}
 	}
 	found := []Finding{ok(link.Name, fmt.Sprintf("up, MTU %d", link.MTU))}
 	if link.MTU < ethernetMTU {
