@@ -112,7 +112,9 @@ func (m *Machine) connect(_ context.Context, version, cmdline string, cfg config
 		Links: settings.Statuses(), CmdlineLinks: settings.CmdlineSpecs(), Addresses: connection.Addresses, Shared: connection.Shared,
 		Routes: connection.DefaultRoutes(),
 	}
-	// Talos gives etcd and the kubelet the lowest address, unless its config chooses another.
+	if f.config.Rack == nil {
+		network.Routed = connection.Routed(settings)
+	}
 	if static := connection.Static(controller); len(static) > 1 && cfg != nil && f.config.Rack == nil && m.Disk.State().Configured() {
 		network.Address, network.Others = static[0], static[1:]
 	}

@@ -19,18 +19,23 @@ func (p *peer) chooseAddresses() {
 			p.addresses = append(p.addresses, address)
 		}
 	}
-	p.etcdAddress, p.nodeIP = p.addressIn(p.etcdAdvertises), p.address
+	p.etcdAddress = p.addressIn(p.etcdAdvertises)
+	p.nodeIP = p.addressIn(nil)
 	if node := p.config.K8sNodeConfig(); node != nil && node.NodeIP() != nil {
 		p.nodeIP = cmp.Or(p.addressIn(node.NodeIP().ValidSubnets()), p.address)
 	}
 }
 
-// addressIn returns the peer's first address in the subnets, or "". Without subnets it is the main one.
+// addressIn returns the peer's first address in the subnets, or "". Without subnets, any address counts.
 func (p *peer) addressIn(subnets []string) string {
-	if len(subnets) == 0 {
+	candidates := p.network.Routed
+	if len(candidates) == 0 {
+		candidates = p.addresses
+	}
+	if len(subnets) == 0 && len(p.network.Routed) == 0 {
 		return p.address
 	}
-	if found := filterAddresses(p.addresses, subnets); len(found) > 0 {
+	if found := filterAddresses(candidates, subnets); len(found) > 0 {
 		return found[0].String()
 	}
 	return ""

@@ -22,6 +22,8 @@ type Network struct {
 	Address netip.Addr
 	// Others are further addresses where it answers.
 	Others []netip.Addr
+	// Routed are the addresses of its links that are up, the lowest first. Without them, etcd and the kubelet prefer Address.
+	Routed []netip.Addr
 	// Client is the address of the API's clients, as the firewall rules of a machine config see it.
 	// It is 127.0.0.1 by default.
 	Client netip.Addr

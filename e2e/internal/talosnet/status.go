@@ -65,6 +65,19 @@ func addressStatus(link *Link, address netip.Prefix) *network.AddressStatus {
 	return status
 }
 
+// Routed returns the addresses among which etcd and the kubelet choose, the lowest first. They are those of all links with a
+// carrier, whoever can reach them (node_address.go).
+func (c *Connection) Routed(s *Settings) (all []netip.Addr) {
+	for _, status := range c.Addresses {
+		spec := status.TypedSpec()
+		if s.status(s.find(spec.LinkName)).TypedSpec().LinkState && !spec.Address.Addr().IsLinkLocalUnicast() {
+			all = append(all, spec.Address.Addr())
+		}
+	}
+	slices.SortFunc(all, netip.Addr.Compare)
+	return slices.Compact(all)
+}
+
 // DefaultRoutes returns the default routes as the Talos API reports them. Netlink gives them no destination
 // (controllers/network/route_status.go).
 func (c *Connection) DefaultRoutes() (all []*network.RouteStatus) {
