@@ -29,6 +29,7 @@ type ending struct{ state, cause, message, err, hint string }
 func (o outcome) print(w io.Writer) {
 	printSkipped(w, o.Skipped)
 	printUnfinished(w, o.Unfinished)
+	printWarnings(w, slices.Concat(o.Done, o.Failed, o.Unfinished))
 	for _, nodes := range [][]store.Node{o.Failed, o.Held} {
 		for _, g := range grouped(nodes, endingsOf(nodes), func(n store.Node) string { return n.Name }) {
 			printEnding(w, g)
@@ -120,6 +121,15 @@ func printEnding(w io.Writer, g alike[ending]) {
 	if g.key.hint != "" {
 		say(w, "  -> %s\n", g.key.hint)
 	}
+}
+
+// printWarnings prints what a run has found in the same way as its plan, which may not have known the machines yet.
+func printWarnings(w io.Writer, nodes []store.Node) {
+	var found install.Plan
+	for _, n := range nodes {
+		found.Nodes = append(found.Nodes, install.PlanNode{Node: n.Name, Warnings: n.Warnings})
+	}
+	printRisks(w, found)
 }
 
 func printUnfinished(w io.Writer, nodes []store.Node) {

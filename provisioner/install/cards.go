@@ -4,15 +4,17 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/config/nics"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/commandline"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
@@ -89,32 +91,54 @@ func (n *node) checkCards(ctx context.Context, host string) (config machineconfi
 	if err != nil {
 		return config, nil, failed(CauseTalos, "read the links of the machine at %s: %w", host, err)
 	}
-	mac := bootCard(n.Node, n.bootMAC(), host, links)
-	if config, err = n.config.BootedFrom(mac); err != nil {
-		return config, nil, failed(CauseMachineConfig, "%w", err)
+	seen := seenNICs{host, n.bootMAC(), links}
+	fit, err := n.c.fitConfig(ctx, n.Node, n.config, seen)
+	if _, lacksEndpoint := errors.AsType[*nics.EndpointError](err); lacksEndpoint {
+		if err := n.awaitControlPlaneBoots(ctx); err != nil {
+			return config, nil, err
+		}
+		fit, err = n.c.fitConfig(ctx, n.Node, n.config, seen)
 	}
-	if warnings, err = config.CheckLinks(n.IP, links); err != nil {
+	if err != nil {
 		return config, nil, &Failure{Cause: CauseMachineConfig, Err: fmt.Errorf("%s: %w", n.diskNote(), err), Hint: cardsHint}
 	}
-	n.noteBootMAC(mac)
-	return config, warnings, nil
+	n.noteBootMAC(fit.bootMAC)
+	n.amend(func(r *store.Node) { r.Warnings = fit.warnings })
+	return fit.config, fit.warnings, nil
 }
 
-// checkCardsBeforeWipe compares a machine config with the links of the installation that is to be
-// wiped (I12).
-func (c *Controller) checkCardsBeforeWipe(ctx context.Context, n inventory.Node, config machineconfig.Config, m *observation.Machine) (refusal *Failure, unknown string) {
-	links, err := c.adminOf(n).Links(ctx, m.Host)
+// seenNICs is what the Talos at host has reported. bootMAC is the card that last asked for a script, if any did.
+type seenNICs struct {
+	host, bootMAC string
+	links         []talos.Link
+}
+
+// fittedConfig is a machine config for the card that booted.
+type fittedConfig struct {
+	config   machineconfig.Config
+	bootMAC  string
+	warnings []string
+}
+
+func (s seenNICs) fit(n inventory.Node, config machineconfig.Config) (fit fittedConfig, err error) {
+	fit.bootMAC = bootCard(n, s.bootMAC, s.host, s.links)
+	fit.config, err = config.BootedFrom(fit.bootMAC)
 	if err != nil {
-		return nil, fmt.Sprintf("its NICs cannot be checked in advance: %v", err)
+		return fit, err
 	}
-	if config, err = config.BootedFrom(bootCard(n, m.Record.BootMAC, m.Host, links)); err == nil {
-		_, err = config.CheckLinks(n.IP, links)
+	fit.warnings, err = fit.config.CheckLinks(cmp.Or(n.IP, s.host), s.links)
+	return fit, err
+}
+
+// fitConfig returns an error if the node or its cluster's endpoint would be unreachable. A plan and its run both decide by it.
+func (c *Controller) fitConfig(ctx context.Context, n inventory.Node, config machineconfig.Config, seen seenNICs) (fittedConfig, error) {
+	fit, err := seen.fit(n, config)
+	lack, lacksEndpoint := errors.AsType[*nics.EndpointError](err)
+	if !lacksEndpoint || !c.hasOtherEndpointHolder(ctx, n) {
+		return fit, err
 	}
-	if err != nil {
-		refusal = held(CauseMachineConfig, "it was not wiped, because it would have no network afterwards: %w", err)
-		refusal.Hint = cardsHint
-	}
-	return refusal, ""
+	fit.warnings = append(fit.warnings, lack.Error()+": the endpoint depends on the other control planes")
+	return fit, nil
 }
 
 // bootCard returns the MAC of the card that booted. noted is the card that asked for a script, if

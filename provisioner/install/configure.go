@@ -70,7 +70,7 @@ func configure(ctx context.Context, n *node) (transition, error) {
 		message += "; warning: " + warning
 	}
 	if len(warnings) > 0 {
-		message += "; warning: of the NICs in its config, " + strings.Join(warnings, " and ")
+		message += "; warning: " + strings.Join(warnings, "; ")
 	}
 	if len(answer.Warnings) > 0 {
 		message += "; Talos warns: " + strings.Join(answer.Warnings, "; ")

@@ -22,7 +22,7 @@ import (
 
 // Everything that can be checked is checked before a machine is wiped (I12). The preflight decides whether
 // it may be wiped. This file finds out whether it can be installed afterwards: Render checks its config,
-// checkFit the cards and the disk that this config selects, and pullInstaller the image.
+// judgeNICs the cards, checkFit the disk that this config selects, and pullInstaller the image.
 
 // checkFit compares the machine config with the machine that is to be wiped, and notes its disks in m.
 // unknown says what could not be checked.
@@ -38,11 +38,7 @@ func (c *Controller) checkFit(ctx context.Context, p PlanNode, m *observation.Ma
 	if m.System != observation.Configured {
 		return nil, "its disks and its installer cannot be checked in advance, because there is no access to its Talos API"
 	}
-	if refusal, unknown = c.checkCardsBeforeWipe(ctx, p.node, p.config, m); refusal != nil {
-		return refusal, ""
-	}
-	refusal, unread := c.findInstallDisk(ctx, p.config, m)
-	return refusal, cmp.Or(unread, unknown)
+	return c.findInstallDisk(ctx, p.config, m)
 }
 
 // findInstallDisk notes in m the disks of a configured node, and the one that a machine config selects.

@@ -13,7 +13,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
-// judgeConfig compares the config that a node is to be installed with and its past. It refuses one that has lost
+// judgeConfig compares the config that a node is to be installed with, its past and its NICs. It refuses one that has lost
 // patches (I20), and names the keys that a reinstallation changes.
 func (c *Controller) judgeConfig(ctx context.Context, p PlanNode, m *observation.Machine) PlanNode {
 	if p.Action != ActionInstall && p.Action != ActionConfigure || p.config.Data() == nil {
@@ -41,5 +41,5 @@ func (c *Controller) judgeConfig(ctx context.Context, p PlanNode, m *observation
 	case len(keys) > 0:
 		p.Warnings = append(p.Warnings, "its new machine config differs from the running one: "+strings.Join(keys, ", "))
 	}
-	return p
+	return c.judgeNICs(ctx, p, m)
 }

@@ -191,6 +191,29 @@ func (j *judge) documentOf(message string) string {
 	return ""
 }
 
+// findWarnedDocument returns where the named document with a warning was written.
+func (j *judge) findWarnedDocument(message string) (origin, bool) {
+	for _, d := range j.provider.Documents() {
+		v, validates := d.(config.Validator)
+		named, hasName := d.(interface{ Name() string })
+		if !validates || !hasName {
+			continue
+		}
+		warnings, _ := v.Validate(metal{}, withoutVersions) // its errors have findings of their own
+		if slices.ContainsFunc(warnings, func(warning string) bool { return strings.HasSuffix(message, warning) }) {
+			return originOf(j.parts, namesDocument(d.Kind(), named.Name()))
+		}
+	}
+	return origin{}, false
+}
+
+// namesDocument returns a function that matches the name of a document.
+func namesDocument(kind, name string) func(entry) bool {
+	return func(e entry) bool {
+		return e.kind == kind && slices.Equal(e.path, []string{"name"}) && e.node.Value == name
+	}
+}
+
 // culprit returns the user's patch since which Talos has an error.
 func (j *judge) culprit(message string) (part, bool) {
 	if j.stages == nil {

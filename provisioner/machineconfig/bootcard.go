@@ -114,13 +114,21 @@ func (c Config) ForCard(n inventory.Node, mac string) (Config, error) {
 func (c Config) CardMAC() string {
 	l := &c.of().facts.links
 	for _, ref := range l.below(slices.DeleteFunc(slices.Clone(l.all), func(one link) bool { return len(one.addresses) == 0 })) {
-		named, isAlternative := strings.CutPrefix(ref.name, "enx")
-		if !isAlternative {
-			named = cmp.Or(scalar(ref.selector, "permanentAddr"), scalar(ref.selector, "hardwareAddr"))
+		if mac := ref.mac(); mac != "" {
+			return mac
 		}
-		if mac, err := hex.DecodeString(strings.ReplaceAll(named, ":", "")); err == nil && len(mac) == 6 {
-			return net.HardwareAddr(mac).String()
-		}
+	}
+	return ""
+}
+
+// mac returns the MAC by which a reference names a card, or "".
+func (ref linkRef) mac() string {
+	named, isAlternative := strings.CutPrefix(ref.name, "enx")
+	if !isAlternative {
+		named = cmp.Or(scalar(ref.selector, "permanentAddr"), scalar(ref.selector, "hardwareAddr"))
+	}
+	if mac, err := hex.DecodeString(strings.ReplaceAll(named, ":", "")); err == nil && len(mac) == 6 {
+		return net.HardwareAddr(mac).String()
 	}
 	return ""
 }

@@ -2,6 +2,7 @@ package machineconfig
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"regexp"
@@ -12,23 +13,85 @@ import (
 	networkpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/network"
 	"github.com/siderolabs/talos/pkg/machinery/cel"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 
+	"github.com/talos-provision/provision/internal/config/nics"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // CheckLinks compares the cards that the config names with the links that the node reports. Talos
 // takes a config for cards that do not exist, and is out of reach afterwards.
 //
-// If no card can carry the address ip, the error names the wanted cards and lists the present ones.
-// Other cards that are missing or have no carrier are warnings.
+// If no card can carry the address ip, or a control plane's VIP that is the cluster's endpoint, the error names the wanted
+// cards and lists the present ones. Other cards that are missing or have no carrier are warnings, and so is an
+// address that the kubelet or etcd would take instead of ip.
 func (c Config) CheckLinks(ip string, present []talos.Link) (warnings []string, err error) {
 	l := &c.of().facts.links
 	address, _ := netip.ParseAddr(ip) // no link has the zero address
-	wanted := l.below(l.with(address))
-	if faults := l.faults(wanted, present); len(wanted) > 0 && len(faults) == len(wanted) {
-		return nil, fmt.Errorf("no NIC can carry the address %s, because %s; the machine's NICs are%s", ip, strings.Join(faults, " and "), listCards(present))
+	if reason := l.explainCutOff(c.findCarriers(address), present); reason != "" {
+		return nil, fmt.Errorf("no NIC can carry the address %s, because %s; the machine's NICs are%s", ip, reason, listCards(present))
 	}
-	return l.faults(l.below(l.all), present), nil
+	if faults := l.faults(l.below(slices.Concat(l.all, l.mentioned)), present); len(faults) > 0 {
+		warnings = append(warnings, "of the links in its machine config, "+strings.Join(faults, " and "))
+	}
+	for _, vip := range slices.SortedFunc(maps.Keys(l.vipLinks), netip.Addr.Compare) {
+		switch reason := l.explainCutOff(l.vipLinks[vip], present); {
+		case reason == "" || !c.ControlPlane():
+		case vip == inventory.EndpointUse("", c.Endpoint()).Address && !c.renamesNICs():
+			err = fmt.Errorf("%w; the machine's NICs are%s", &nics.EndpointError{VIP: vip, Reason: reason}, listCards(present))
+		default:
+			warnings = append(warnings, fmt.Sprintf("no NIC can carry the VIP %s, because %s", vip, reason))
+		}
+	}
+	return append(warnings, c.warnOfAddresses(address, present)...), err
+}
+
+// CheckMACs is CheckLinks for a machine of which only the MACs are known. It returns an error if the config names every card below
+// the address ip by another MAC.
+func (c Config) CheckMACs(ip string, macs []string) error {
+	l := &c.of().facts.links
+	address, _ := netip.ParseAddr(ip) // no link has the zero address
+	var missing []string
+	for _, ref := range l.below(c.findCarriers(address)) {
+		mac := ref.mac()
+		if match := aliasOfMAC.FindStringSubmatch(l.alias(ref.name)); match != nil {
+			mac = match[1]
+		}
+		if mac == "" || slices.Contains(macs, mac) {
+			return nil
+		}
+		missing = append(missing, mac)
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	return fmt.Errorf("its address needs the NIC %s, but the machine's known MACs are %s", strings.Join(missing, " or "), strings.Join(macs, ", "))
+}
+
+var aliasOfMAC = regexp.MustCompile(`^\s*mac\(link\.\w+\) *== *["']([0-9a-f:]{17})["']\s*$`)
+
+// findCarriers returns the links of which one must work for the node to have its address. None means that any card will do.
+func (c Config) findCarriers(ip netip.Addr) []link {
+	l := &c.of().facts.links
+	static := l.with(ip)
+	if len(static) == 0 && l.leases > 0 && !c.runsDefaultDHCP() && !c.renamesNICs() {
+		return l.all
+	}
+	return static
+}
+
+// renamesNICs reports whether the installed system may have other names for its cards than maintenance mode.
+func (c Config) renamesNICs() bool { return slices.Contains(c.Install().ExtraArgs, "net.ifnames=0") }
+
+// explainCutOff says why no card below some links can be used. It returns "" if one can, or if they need none.
+func (l *links) explainCutOff(top []link, present []talos.Link) string {
+	wanted := l.below(top)
+	faults := l.faults(wanted, present)
+	if len(faults) < len(wanted) {
+		return ""
+	}
+	return strings.Join(faults, " and ")
 }
 
 // faults has a sentence for each of the wanted cards that cannot be used.
@@ -37,13 +100,29 @@ func (l *links) faults(wanted []linkRef, present []talos.Link) []string {
 	for _, ref := range wanted {
 		means := l.matcher(ref)
 		switch {
+		case slices.Contains(linksOfTalos, ref.name):
 		case !slices.ContainsFunc(present, means):
 			faults = append(faults, l.describe(ref)+" does not exist")
-		case !slices.ContainsFunc(present, func(p talos.Link) bool { return means(p) && (p.Carrier || p.Down || p.Name == "lo") }):
+		case !slices.ContainsFunc(present, func(p talos.Link) bool { return means(p) && l.mayCarry(p) }):
 			faults = append(faults, l.describe(ref)+" has no carrier")
 		}
 	}
 	return faults
+}
+
+// linksOfTalos need neither hardware nor a link's config.
+var linksOfTalos = []string{"lo", constants.KubeSpanLinkName, constants.SideroLinkName}
+
+// mayCarry gives a link that is down the benefit of the doubt, except for one that stays down, such as the empty bond0 of Linux.
+func (l *links) mayCarry(p talos.Link) bool {
+	if !p.Down {
+		return p.Carrier
+	}
+	return p.Physical || l.anyMeans(l.below(l.all), p)
+}
+
+func (l *links) anyMeans(refs []linkRef, p talos.Link) bool {
+	return slices.ContainsFunc(refs, func(ref linkRef) bool { return l.matcher(ref)(p) })
 }
 
 // alias returns the expression that gives a card this name, or "". An alias such as net%d numbers
@@ -56,7 +135,7 @@ func (l *links) alias(name string) string {
 }
 
 // matcher returns a function that reports whether a link may be meant. What talos.Link does not
-// have, such as the bus path, rules no link out.
+// have, such as the vendor, rules no link out.
 func (l *links) matcher(ref linkRef) func(talos.Link) bool {
 	if ref.name == "" {
 		fits := func(key, value string) bool {
@@ -64,6 +143,11 @@ func (l *links) matcher(ref linkRef) func(talos.Link) bool {
 			return pattern == "" || glob.Glob(strings.ToLower(pattern), strings.ToLower(value))
 		}
 		return func(p talos.Link) bool {
+			busUnknown := p.Physical && p.BusPath == ""
+			fitsBus := fits("busPath", p.BusPath) && fits("pciID", p.PCIID)
+			if !busUnknown && !fitsBus {
+				return false
+			}
 			return p.Name != "lo" && fits("hardwareAddr", p.MAC) && fits("permanentAddr", p.MAC) && fits("driver", p.Driver)
 		}
 	}
@@ -75,7 +159,10 @@ func (l *links) matcher(ref linkRef) func(talos.Link) bool {
 	}
 }
 
-var knownLinkFields = regexp.MustCompile(`\blink\.(permanent_addr|hardware_addr|driver)\b`)
+var (
+	knownLinkFields = regexp.MustCompile(`\blink\.(permanent_addr|hardware_addr|driver|bus_path|pciid)\b`)
+	busLinkFields   = regexp.MustCompile(`\blink\.(bus_path|pciid)\b`)
+)
 
 func aliasMatcher(match string) func(talos.Link) bool {
 	expression, err := cel.ParseBooleanExpression(match, celenv.LinkLocator())
@@ -83,8 +170,11 @@ func aliasMatcher(match string) func(talos.Link) bool {
 		return func(p talos.Link) bool { return p.Physical }
 	}
 	return func(p talos.Link) bool {
+		if p.BusPath == "" && busLinkFields.MatchString(match) {
+			return p.Physical
+		}
 		mac, _ := net.ParseMAC(p.MAC) // a link without a MAC matches none
-		spec := &networkpb.LinkStatusSpec{PermanentAddr: mac, HardwareAddr: mac, Driver: p.Driver}
+		spec := &networkpb.LinkStatusSpec{PermanentAddr: mac, HardwareAddr: mac, Driver: p.Driver, BusPath: p.BusPath, Pciid: p.PCIID}
 		matches, err := expression.EvalBool(celenv.LinkLocator(), map[string]any{"link": spec})
 		return p.Physical && (matches || err != nil)
 	}

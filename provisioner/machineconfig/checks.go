@@ -30,7 +30,7 @@ var checks = []func(*checker){
 	(*checker).kernelArgs, (*checker).twoDeliveries, (*checker).network, (*checker).overlap, (*checker).authority,
 	(*checker).createdFiles, (*checker).firewall, (*checker).addressFilters, (*checker).tpm, (*checker).podSecurity,
 	(*checker).nodeRestriction, (*checker).mirrorDisks, (*checker).checkFlags, (*checker).dependencies, (*checker).disabledIPv6,
-	(*checker).checkProxiedEndpoint, (*checker).checkLabelFlag,
+	(*checker).checkProxiedEndpoint, (*checker).checkLabelFlag, (*checker).checkNodeAddress,
 	(*checker).checkAnonymousAccess, (*checker).checkAnonymousConditions, (*checker).checkIgnoredAuthentication, (*checker).checkAuditPolicy, (*checker).checkRunningDocuments,
 }
 

@@ -120,10 +120,12 @@ type addressFilter struct {
 	subnets      []string
 }
 
+// addressFilters has the newer key of each service first.
 var addressFilters = []addressFilter{
-	{place: at(mainKind, "cluster.etcd.advertisedSubnets"), service: "etcd", controlPlane: true},
-	{place: at(mainKind, "machine.kubelet.nodeIP.validSubnets"), service: "the kubelet"},
-	{place: at("KubeNodeConfig", "nodeIP.validSubnets"), service: "the kubelet"},
+	{place: at(mainKind, "cluster.etcd.advertisedSubnets"), service: etcdService, controlPlane: true},
+	{place: at(mainKind, "cluster.etcd.subnet"), service: etcdService, controlPlane: true},
+	{place: at("KubeNodeConfig", "nodeIP.validSubnets"), service: kubeletService},
+	{place: at(mainKind, "machine.kubelet.nodeIP.validSubnets"), service: kubeletService},
 }
 
 // excludes reports whether the filter leaves none of the addresses. It says no if a subnet is of a

@@ -22,6 +22,7 @@ func (k *checker) network() {
 	l := &k.of().facts.links
 	k.address(w, l)
 	k.bonds(w, l)
+	k.checkBondMonitors(w, l)
 	k.vip(w, l)
 	const longest = 15 // IFNAMSIZ without its NUL
 	for _, one := range l.all {
@@ -74,6 +75,22 @@ func (k *checker) bonds(w inventory.Network, l *links) {
 		k.warn(inventory.RuleConfigLink, hint, "has no bond, although the inventory gives the node %s", w.Bond.Name)
 	}
 }
+
+// checkBondMonitors warns of a bond that never notices a dead member. Talos sends Linux a miimon of 0 if the config has
+// none (adapters/network/bond_master_spec.go), and only warns of that in a BondConfig for 802.3ad.
+func (k *checker) checkBondMonitors(w inventory.Network, l *links) {
+	for _, one := range l.all {
+		copiesArgument := w.Bond != nil && w.Bond.Name == one.name && len(k.node.Bond.Members) == 0 // no patch has its options
+		talosWarns := one.mode == "802.3ad" && k.hasKind("BondConfig")
+		if !one.unmonitored || talosWarns || copiesArgument {
+			continue
+		}
+		k.warn(inventory.RuleConfigLink, setMiimon, "has no miimon for the bond %s, which would go on sending through a NIC that has lost its link", one.name)
+		k.moveLastFinding(at(mainKind, "machine.network.interfaces.bond").isKeyOf, namesDocument("BondConfig", one.name))
+	}
+}
+
+const setMiimon = "set miimon to 100 in the bond"
 
 // imageHas reports whether the installed system may get a part of its network from elsewhere than its
 // config: from META, or from a kernel argument with this beginning.

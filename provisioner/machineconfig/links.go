@@ -1,6 +1,7 @@
 package machineconfig
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -14,10 +15,14 @@ import (
 
 // links is what a config says about cards, VLANs, bonds and bridges.
 type links struct {
-	all     []link
-	aliases map[string]string // the expression of each LinkAliasConfig, by its name
-	vips    []netip.Addr
-	leases  int // how often a link explicitly uses DHCP
+	all      []link
+	aliases  map[string]string // the expression of each LinkAliasConfig, by its name
+	vips     []netip.Addr
+	vipLinks map[netip.Addr][]link
+	// mentioned are the links that settings refer to without configuring them.
+	mentioned []link
+	ignored   []linkRef
+	leases    int // how often a link explicitly uses DHCP
 	// documented means that a link has a document. Then Talos runs DHCP only where it is asked for
 	// (RunDefaultDHCPOperators).
 	documented bool
@@ -30,13 +35,15 @@ type links struct {
 type link struct {
 	linkRef
 	// virtual means that the config creates the link, on top of those in lower.
-	virtual   bool
-	bond      bool
-	inner     bool // no card carries it: a dummy or a tunnel
-	lower     []linkRef
-	addresses []netip.Addr
-	gateways  []netip.Addr // of its default routes
-	dhcp      bool
+	virtual     bool
+	bond        bool
+	unmonitored bool   // a bond with neither miimon nor arpInterval
+	peer        string // the other end of a veth pair
+	inner       bool   // no card carries it: a dummy or a tunnel
+	lower       []linkRef
+	addresses   []netip.Addr
+	gateways    []netip.Addr // of its default routes
+	dhcp        bool
 	// vlan, mtu and the mode of a bond are as they are written, or "".
 	vlan, mtu, mode string
 }
@@ -50,7 +57,20 @@ type linkRef struct {
 // linkKinds are the documents with the addresses of a link, since Talos 1.12.
 var linkKinds = strings.Fields(effective.AddressKinds)
 
+// linkMentions are the keys that refer to a link, apart from those of VIPs and of the links that rest on it.
+var linkMentions = []place{
+	at("EthernetConfig", "name"), at("HCloudVIPConfig", "link"),
+	at("BGPInstanceConfig", "advertise"), at("BGPInstanceConfig", "vrf"), at("BGPInstanceConfig", "neighbors.link"),
+	at("RoutingRuleConfig", "iifName"), at("RoutingRuleConfig", "oifName"),
+	at(mainKind, "machine.network.interfaces.bond.primary"), at(mainKind, "machine.network.interfaces.bridgePort.master"),
+}
+
 func (l *links) read(kind string, d *yaml.Node) {
+	for _, key := range linkMentions {
+		for _, value := range key.in(kind, d) {
+			l.mentioned = append(l.mentioned, link{linkRef: linkRef{name: scalar(value)}})
+		}
+	}
 	name := scalar(d, "name")
 	switch {
 	case kind == mainKind:
@@ -63,7 +83,7 @@ func (l *links) read(kind string, d *yaml.Node) {
 	case kind == "BGPInstanceConfig":
 		l.routed, l.bgp = true, true
 	case kind == "Layer2VIPConfig":
-		l.addVIP(name)
+		l.addVIP(name, link{linkRef: linkRef{name: scalar(d, "link")}})
 	case kind == "LinkAliasConfig":
 		if l.aliases == nil {
 			l.aliases = map[string]string{}
@@ -72,6 +92,7 @@ func (l *links) read(kind string, d *yaml.Node) {
 	case slices.Contains(linkKinds, kind):
 		one := link{linkRef: linkRef{name: name}, virtual: kind != "LinkConfig", bond: kind == "BondConfig", lower: namedLinks(find(d, "links"))}
 		one.inner, l.documented = kind == "DummyLinkConfig" || kind == "WireguardConfig" || kind == "VethConfig", true
+		one.peer = scalar(d, "peer", "name")
 		if parent := scalar(d, "parent"); parent != "" {
 			one.lower = append(one.lower, linkRef{name: parent})
 		}
@@ -82,6 +103,7 @@ func (l *links) read(kind string, d *yaml.Node) {
 // readDevice reads an entry of machine.network.interfaces.
 func (l *links) readDevice(d *yaml.Node) {
 	if isTrue(scalar(d, "ignore")) {
+		l.ignored = append(l.ignored, linkRef{scalar(d, "interface"), find(d, "deviceSelector")})
 		return
 	}
 	has := func(key string) bool {
@@ -118,7 +140,9 @@ func (l *links) add(one link, d *yaml.Node) {
 		l.leases++
 	}
 	one.vlan, one.mtu, one.mode = scalar(d, "vlanId")+scalar(d, "vlanID"), scalar(d, "mtu"), scalar(d, "bond", "mode")+scalar(d, "bondMode")
-	l.addVIP(scalar(d, "vip", "ip"))
+	options := cmp.Or(find(d, "bond"), d)
+	one.unmonitored = one.bond && scalar(options, "miimon")+scalar(options, "arpInterval") == ""
+	l.addVIP(scalar(d, "vip", "ip"), one)
 	address := func(text string) {
 		if prefix, err := netip.ParsePrefix(text); err == nil {
 			one.addresses, l.onLink = append(one.addresses, prefix.Addr()), append(l.onLink, prefix)
@@ -144,10 +168,24 @@ func (l *links) add(one link, d *yaml.Node) {
 	l.all = append(l.all, one)
 }
 
-func (l *links) addVIP(text string) {
-	if vip, err := netip.ParseAddr(text); err == nil {
-		l.vips = append(l.vips, vip)
+func (l *links) addVIP(text string, on link) {
+	vip, err := netip.ParseAddr(text)
+	if err != nil {
+		return
 	}
+	if l.vipLinks == nil {
+		l.vipLinks = map[netip.Addr][]link{}
+	}
+	l.vips = append(l.vips, vip)
+	l.vipLinks[vip] = append(l.vipLinks[vip], on)
+}
+
+// creates reports whether a reference means a link that the config makes.
+func (one link) creates(ref linkRef) bool {
+	isPeer := one.peer != "" && one.peer == ref.name
+	isVLANOfSelected := one.name == "" && one.vlan != "" && strings.HasSuffix(ref.name, "."+one.vlan)
+	isMeant := one.linkRef == ref || isPeer || isVLANOfSelected
+	return one.virtual && isMeant
 }
 
 func namedLinks(list *yaml.Node) []linkRef {
@@ -200,7 +238,7 @@ func (l *links) below(top []link) []linkRef {
 			continue
 		}
 		seen[ref] = true
-		if i := slices.IndexFunc(l.all, func(one link) bool { return one.virtual && one.linkRef == ref }); i >= 0 {
+		if i := slices.IndexFunc(l.all, func(one link) bool { return one.creates(ref) }); i >= 0 {
 			queue = append(queue, l.all[i].lower...)
 		} else {
 			found = append(found, ref)

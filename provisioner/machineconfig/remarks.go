@@ -23,6 +23,7 @@ var remarks = []remark{
 	{text: "static hostname is already set", path: "machine.network.hostname", hint: oneHostname},
 	{text: "stable hostname is already set", path: "machine.features.stableHostname", hint: "remove machine.features.stableHostname, or the HostnameConfig"},
 	{text: "only allowed on control plane machines", hint: "move the document into a patch that only control planes read, as in controlplane/"},
+	{text: "miimon was not specified", hint: setMiimon},
 	{text: "unknown machine type", rule: inventory.RuleConfigType, path: "machine.type"},
 	{text: "for machine type", rule: inventory.RuleConfigType, path: "machine.type"},
 	{text: "either install disk or diskSelector", rule: inventory.RuleConfigDisk, path: "machine.install"},

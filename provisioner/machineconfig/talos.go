@@ -164,6 +164,8 @@ func (j *judge) place(path, message string, severity inventory.Severity) (o orig
 		if p, found := j.culprit(message); found {
 			parts, o = []part{p}, p.subjectOf(j.documentOf(message)+message)
 		}
+	} else if document, found := j.findWarnedDocument(message); found {
+		return document, document.where()
 	}
 	text, _ := strconv.Unquote(inQuotes.FindString(message))
 	if named, found := originOf(parts, at(mainKind, path).isKeyOf); found {

@@ -88,6 +88,8 @@ type Node struct {
 	BootMAC string `json:"bootMAC,omitempty"`
 	// LastWords are the last lines of the serial console, or what the BMC knows, after a boot that failed.
 	LastWords []string `json:"lastWords,omitempty"`
+	// Warnings say where the machine config that this run has sent does not fit the NICs of the machine.
+	Warnings []string `json:"warnings,omitempty"`
 	// Hardware is nil until the machine was seen in maintenance. All runs keep this value.
 	Hardware *Hardware `json:"hardware,omitempty"`
 

@@ -28,6 +28,8 @@ type Link struct {
 	// Speed is in Mbit/s, or 0 if it is unknown.
 	Speed  int
 	Driver string
+	// BusPath and PCIID are what a selector compares, such as 0000:01:00.0 and 8086:1572.
+	BusPath, PCIID string
 	// Physical is true for a card, and false for a bond, a VLAN or the loopback.
 	Physical bool
 	// Master is the bond or the bridge that the link is a member of, or "".
@@ -95,6 +97,7 @@ func readLinks(ctx context.Context, c *session) ([]Link, error) {
 		link := Link{
 			Name: r.Metadata().ID(), AltNames: slices.Collect(network.AllLinkAliases(r)),
 			Carrier: spec.LinkState, Driver: spec.Driver, Physical: spec.Physical(), Master: names[spec.MasterIndex],
+			BusPath: spec.BusPath, PCIID: spec.PCIID,
 			Down: spec.Flags&nethelpers.LinkFlags(nethelpers.LinkUp) == 0,
 		}
 		if !isZero(spec.PermanentAddr) {
