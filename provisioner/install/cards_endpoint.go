@@ -51,7 +51,7 @@ func (c *Controller) canHoldEndpoint(ctx context.Context, n inventory.Node) bool
 
 // awaitControlPlaneBoots waits until the other control planes of the run have shown their NICs, or a boot's time is over.
 func (n *node) awaitControlPlaneBoots(ctx context.Context) error {
-	deadline := time.Now().Add(n.c.opts.Budgets.BootTimeout)
+	deadline := time.Now().Add(n.c.budgets().BootTimeout)
 	for n.c.bootsControlPlane(n.run) && time.Now().Before(deadline) {
 		if err := clock.Sleep(ctx, n.c.opts.PollInterval); err != nil {
 			return err

@@ -66,9 +66,7 @@ func configure(ctx context.Context, n *node) (transition, error) {
 	}
 	message += replaces
 	n.installing = beginInstalling(ctx, n, disk, disks)
-	for _, warning := range warnOfBootDisks(disk, disks) {
-		message += "; warning: " + warning
-	}
+	warnings = slices.Concat(warnings, warnOfBootDisks(disk, disks))
 	if len(warnings) > 0 {
 		message += "; warning: " + strings.Join(warnings, "; ")
 	}

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -34,7 +35,7 @@ func judgeCorrections(ctx context.Context, c *Controller, plan *Plan, known *mac
 		responds := p.configured != nil && p.configured.System == observation.Configured
 		if waits && responds && p.Until.needsAccess() && p.config.Data() != nil {
 			comparing.Go(func() error {
-				plan.Nodes[i] = judgeCorrection(ctx, c.adminOf(p.node), p, clusterIsNew)
+				plan.Nodes[i] = judgeCorrection(ctx, c, p, clusterIsNew)
 				return nil
 			})
 		}
@@ -42,7 +43,8 @@ func judgeCorrections(ctx context.Context, c *Controller, plan *Plan, known *mac
 	_ = comparing.Wait() // a failure is in the plan of its node
 }
 
-func judgeCorrection(ctx context.Context, admin wholeAdmin, p PlanNode, clusterIsNew func() bool) PlanNode {
+func judgeCorrection(ctx context.Context, c *Controller, p PlanNode, clusterIsNew func() bool) PlanNode {
+	admin := c.adminOf(p.node)
 	m := p.configured
 	isNew := isNeverReady(ctx, admin, m)
 	if isNew && mayHaveFile(ctx, admin, m.Host, etcdData) {
@@ -54,14 +56,14 @@ func judgeCorrection(ctx context.Context, admin wholeAdmin, p PlanNode, clusterI
 		p.Warnings = append(p.Warnings, fmt.Sprintf("it keeps its machine config, which cannot be compared with the inventory: %v", err))
 	case err != nil:
 	case isNew:
-		return planCorrection(ctx, admin, p, found)
+		return planCorrection(ctx, c, p, found)
 	case len(found.Keys) > 0:
 		p.Warnings = append(p.Warnings, fmt.Sprintf("it may have been in service, so only `provision config apply --cluster %s --node %s` sends its changed machine config", p.Cluster, p.Node))
 	}
 	return p
 }
 
-func planCorrection(ctx context.Context, admin wholeAdmin, p PlanNode, found drift.Node) PlanNode {
+func planCorrection(ctx context.Context, c *Controller, p PlanNode, found drift.Node) PlanNode {
 	if obstacle := findCorrectionObstacle(p, found); obstacle != "" {
 		f := held(CauseMachineConfig, "it has never been Ready, and its changed machine config needs a new installation: %s", obstacle)
 		f.Hint = "undo that change, or run `" + reinstallCommand(p.node, Request{}) + "`"
@@ -77,20 +79,17 @@ func planCorrection(ctx context.Context, admin wholeAdmin, p PlanNode, found dri
 	if len(changes) == 0 {
 		return p
 	}
-	config, err := p.config.ForCard(p.node, found.Active.CardMAC())
-	if err != nil {
-		return p.refuse(failed(CauseMachineConfig, "%w", err))
-	}
-	links, err := admin.Links(ctx, p.host)
+	links, err := c.readLinks(ctx, p.configured)
 	if err != nil {
 		return p.refuse(failed(CauseTalos, "read the links of the machine at %s: %w", p.host, err))
 	}
-	warnings, err := config.CheckLinks(p.node.IP, links)
+	bootMAC := cmp.Or(found.Active.CardMAC(), p.configured.Record.BootMAC)
+	fit, err := c.fitConfig(ctx, p.node, p.config, seenNICs{p.host, bootMAC, links})
 	if err != nil {
 		return p.refuse(&Failure{Cause: CauseMachineConfig, Err: err, Hint: cardsHint})
 	}
-	p.Warnings = append(p.Warnings, warnings...)
-	p.correction = &correction{config: config, changes: strings.Join(changes, ", "), reboots: found.NeedsReboot()}
+	p.Warnings = append(p.Warnings, fit.warnings...)
+	p.correction = &correction{config: fit.config, changes: strings.Join(changes, ", "), reboots: found.NeedsReboot()}
 	p.state = Configured // no control plane bootstraps meanwhile
 	p.Reason = "has never been Ready, and gets its changed machine config: " + p.correction.changes
 	if p.correction.reboots {

@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -123,7 +124,7 @@ func proveFirmwareBoot(ctx context.Context, n *node, host string, running talos.
 	// It may join etcd at any moment, and a second member that never returns would end the quorum (I13).
 	joinsEtcd := n.config.ControlPlane() && n.run.approval().Etcd == nil
 	if joinsEtcd || running.BootID == "" || mayHaveWorked(ctx, n.admin, host, running) {
-		return true, nil
+		return true, warnOfUnprovenBoot(n)
 	}
 	return false, rebootNewNode(ctx, n, host, running, "rebooting it, to verify that its firmware boots the installation")
 }
@@ -153,10 +154,9 @@ func rebootNewNode(ctx context.Context, n *node, host string, running talos.Runn
 	return nil
 }
 
-// describeUnprovenBoot continues the message of a node that could not be rebooted safely.
-func describeUnprovenBoot(n *node) string {
-	if n.installing == nil || !n.installing.MayKexec {
-		return ""
-	}
-	return fmt.Sprintf("; it is not verified that its firmware boots it: check that with `provision reboot --cluster %s --node %s --powercycle`", n.Cluster, n.Name)
+// warnOfUnprovenBoot is for a node that cannot be rebooted safely.
+func warnOfUnprovenBoot(n *node) error {
+	warning := fmt.Sprintf("it is not verified that its firmware boots it: check that with `provision reboot --cluster %s --node %s --powercycle`", n.Cluster, n.Name)
+	n.amend(func(r *store.Node) { r.Warnings = slices.Concat(r.Warnings, []string{warning}) })
+	return n.tell(warning)
 }

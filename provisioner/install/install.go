@@ -167,7 +167,7 @@ func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Ru
 		return transition{}, err
 	}
 	n.rememberAddress(host, running.Version)
-	return transition{State: Installed, Message: fmt.Sprintf("Talos %s runs from %s at %s", running.Version, running.SystemDisk, host) + describeUnprovenBoot(n)}, nil
+	return transition{State: Installed, Message: fmt.Sprintf("Talos %s runs from %s at %s", running.Version, running.SystemDisk, host)}, nil
 }
 
 // notInstalled says why an installation is not complete, or returns "". Since Talos 1.13, the API

@@ -60,7 +60,7 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 		if len(n.waiting.failures) > 0 { // such as a manifest that Talos cannot read
 			message += ", but " + n.waiting.failureText() + "; see `provision cluster health " + n.Cluster + "`"
 		}
-		return transition{State: Ready, Message: message + describeUnprovenBoot(n)}, nil
+		return transition{State: Ready, Message: message}, nil
 	}
 	n.lastObstacle = "its Talos API does not respond"
 	return transition{}, n.tellWaiting(n.lastObstacle)

@@ -88,7 +88,7 @@ type Node struct {
 	BootMAC string `json:"bootMAC,omitempty"`
 	// LastWords are the last lines of the serial console, or what the BMC knows, after a boot that failed.
 	LastWords []string `json:"lastWords,omitempty"`
-	// Warnings say where the machine config that this run has sent does not fit the NICs of the machine.
+	// Warnings say where the machine config does not fit the NICs of the machine, and what this run could not verify.
 	Warnings []string `json:"warnings,omitempty"`
 	// Hardware is nil until the machine was seen in maintenance. All runs keep this value.
 	Hardware *Hardware `json:"hardware,omitempty"`
