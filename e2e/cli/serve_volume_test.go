@@ -49,7 +49,7 @@ func (a account) serveUntilReady() {
 		ended <- daemon.Wait()
 		cancel()
 	}()
-	a.t.Cleanup(func() { <-ended })
+	a.t.Cleanup(func() { _ = <-ended })
 	for a.run("healthz --ready").status != exitDone {
 		if clock.Sleep(ctx, 100*time.Millisecond) != nil {
 			a.t.Fatal("the daemon did not become ready")

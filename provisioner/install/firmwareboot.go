@@ -109,6 +109,14 @@ func adviseBootOrder(n *node) string {
 		look, disk, restart, n.Cluster)
 }
 
+// stateOnDisk returns the state of a node that a plan finds running from its disk.
+func stateOnDisk(m *observation.Machine) State {
+	if i := installingOn(m.Known); i != nil && i.MayKexec {
+		return Configured
+	}
+	return Installed
+}
+
 // proveFirmwareBoot reboots an installed node that may have come up by kexec, as from virtual media. It reports whether the
 // node is through.
 func proveFirmwareBoot(ctx context.Context, n *node, host string, running talos.Running) (through bool, err error) {

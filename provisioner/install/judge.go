@@ -291,10 +291,7 @@ func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 		p.state = Configured
 		return p.decide(ActionFollow, fmt.Sprintf("has this cluster's config and is in stage %q at %s", running.Stage, p.host))
 	case ours && p.Until == UntilReady && notReady(running) != "":
-		p.state = Installed
-		if i := installingOn(m.Known); i != nil && i.MayKexec { // its firmware has yet to boot it (I28)
-			p.state = Configured
-		}
+		p.state = stateOnDisk(m)
 		return p.decide(ActionFollow, "is installed at "+p.host+"; "+notReady(running))
 	case ours && n.TalosVersion != "" && running.Version != n.TalosVersion:
 		return p.decide(ActionSkip, fmt.Sprintf("already installed with Talos %s, not %s: use `provision upgrade` to change the version", running.Version, n.TalosVersion))

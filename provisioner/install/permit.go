@@ -79,11 +79,6 @@ func (n *node) check(ctx context.Context, action preflight.Action) (*observation
 	case m.RunsConfig() && m.Conflict == "" && action != preflight.Wipe:
 		n.noteInstallation()
 	}
-	if n.beforeEtcd && showsEtcd(m.Running) && action == preflight.Reinstall {
-		f := held(CauseEtcd, "it was not wiped, because its cluster has got an etcd since the plan")
-		f.Hint = "review and confirm a new plan: " + reinstallCommand(n.Node, Request{})
-		return nil, f
-	}
 	n.controlPlane = n.controlPlane || m.Role == observation.ControlPlane
 	if action != preflight.Reinstall || m.System != observation.Configured {
 		return m, nil
@@ -110,6 +105,11 @@ func (n *node) preflight(ctx context.Context, action preflight.Action) (prefligh
 }
 
 func (n *node) decide(ctx context.Context, m *observation.Machine, action preflight.Action) (preflight.Permit, error) {
+	if n.beforeEtcd && showsEtcd(m.Running) && action == preflight.Reinstall {
+		f := held(CauseEtcd, "it was not wiped, because its cluster has got an etcd since the plan")
+		f.Hint = "review and confirm a new plan: " + reinstallCommand(n.Node, Request{})
+		return preflight.Permit{}, f
+	}
 	permit, refusals := preflight.Check(m, action, n.consent(m))
 	if refusals != nil {
 		return permit, failureOf(refusals[0])
