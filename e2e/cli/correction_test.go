@@ -122,3 +122,28 @@ func TestTheFirstFailureOfAnInstallerIsQuoted(t *testing.T) {
 	s.machine("node-01").Faults.InstallerError = ""
 	provision(t, append(printedCommands(failure.Hint)[0], "--yes", "--config", s.ConfigFile())...).says(t, exitDone)
 }
+
+func TestASilentWorkerNeitherBlocksNorMissesACorrection(t *testing.T) {
+	t.Parallel()
+	s := upgradeSite{t, newClusters(t, func(m *fleet.Machine) {
+		m.Faults.NeverReady = true
+	}, fleet.Cluster{Name: "prod", ControlPlanes: 1, Workers: 1})}
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosconfig:", "configPatches: [../../p.yaml]\ntalosconfig:")
+	put(t, s.Fleet, "p.yaml", "")
+	s.provision("install", "--yes", "--until", "maintenance").says(t, exitDone)
+	bootWorker := s.machine("node-02").PauseKernel()
+	run := startProcessOn(t, s.Fleet, "prod")
+	s.eventually("an etcd, and a worker in its reboot", func() bool {
+		return s.machine("node-01").Disk.State().EtcdMember != 0 && len(s.machine("node-02").Boots()) == 2
+	})
+	if err := run.cmd.Process.Signal(syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	run.end()
+
+	put(t, s.Fleet, "p.yaml", timePatch)
+	startProcessOn(t, s.Fleet, "prod")
+	s.eventually("the correction of the control plane", func() bool { return len(s.sentTo(siteTimeServer)) == 1 })
+	bootWorker()
+	s.eventually("the correction of the worker", func() bool { return len(s.sentTo(siteTimeServer)) == 2 })
+}

@@ -44,12 +44,13 @@ func (a account) serveUntilReady() {
 	}
 	ctx, cancel := context.WithTimeout(a.t.Context(), 2*time.Minute)
 	defer cancel()
-	ended := make(chan error, 1)
+	ended := make(chan struct{})
 	go func() {
-		ended <- daemon.Wait()
+		defer close(ended)
+		_ = daemon.Wait() // the end of the test kills it
 		cancel()
 	}()
-	a.t.Cleanup(func() { _ = <-ended })
+	a.t.Cleanup(func() { <-ended })
 	for a.run("healthz --ready").status != exitDone {
 		if clock.Sleep(ctx, 100*time.Millisecond) != nil {
 			a.t.Fatal("the daemon did not become ready")

@@ -21,6 +21,9 @@ var systemFiles = []string{
 	"/etc/hosts", "/etc/lvm/lvm.conf", "/etc/nfsmount.conf", "/etc/os-release", "/etc/resolv.conf", "/etc/ssl/certs/ca-certificates.crt",
 }
 
+// cniDirectory is a directory volume of Talos 1.14.1, so it exists before any pod.
+const cniDirectory = "/var/lib/cni"
+
 // hostFiles returns the paths of the node's files.
 func (s *system) hostFiles() []string { return slices.Concat(systemFiles, s.disk().HostFiles) }
 
@@ -73,6 +76,9 @@ func (s *machineService) List(req *machine.ListRequest, stream grpc.ServerStream
 		return sendLinks(req.GetRoot(), links, stream)
 	}
 	files := slices.AppendSeq(s.system.hostFiles(), maps.Keys(s.system.poolFiles()))
+	if req.GetRoot() == cniDirectory {
+		files = append(files, cniDirectory)
+	}
 	if s.system.needControlPlane("list") == nil {
 		if files = append(files, constants.EtcdDataPath); s.system.hasEtcdData() {
 			files = append(files, etcdDatabase)

@@ -216,6 +216,8 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 			// It may have bootstrapped, and only the node itself can tell.
 		case state.GivenUp() && record.SeenInMaintenance:
 			return false, "" // it was in maintenance in this run, so it is no etcd member
+		case state == Failed && Cause(record.Cause) == CauseNotReady:
+			// It has only run out of time before this one, and can tell why.
 		case state.GivenUp() && !stale:
 			return false, fmt.Sprintf("control plane %s is %s, and may hold the data of an earlier cluster: repair it and retry, or remove it from the inventory", name, state)
 		}
@@ -245,7 +247,7 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 func notWaiting(n inventory.Node, r talos.Running) string {
 	for _, unmet := range r.Unmet {
 		if reason, isTime := strings.CutPrefix(unmet, "time: "); isTime {
-			return fmt.Sprintf("etcd on control plane %s is waiting for time sync: %s; `ntp` in the inventory sets another server", n.Name, reason)
+			return fmt.Sprintf("etcd on control plane %s is waiting for time sync: %s; name another server in its machine config, or in `ntp` if that config is generated", n.Name, reason)
 		}
 	}
 	return fmt.Sprintf("etcd on control plane %s is %q, neither waiting for a bootstrap nor a member: %s", n.Name, r.Etcd.State, cmp.Or(r.Etcd.Message, "Talos reports no details"))

@@ -5,15 +5,18 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -33,7 +36,11 @@ func judgeCorrections(ctx context.Context, c *Controller, plan *Plan, known *mac
 		resumesWaiting := p.Action == ActionResume && State(p.record.State).Rank() >= Configured.Rank()
 		waits := p.Action == ActionFollow || resumesWaiting
 		responds := p.configured != nil && p.configured.System == observation.Configured
-		if waits && responds && p.Until.needsAccess() && p.config.Data() != nil {
+		switch {
+		case !waits, !p.Until.needsAccess(), p.config.Data() == nil:
+		case !responds:
+			plan.Nodes[i] = judgeAwaited(p, known.Find(p.node, p.Facts))
+		default:
 			comparing.Go(func() error {
 				plan.Nodes[i] = judgeCorrection(ctx, c, p, clusterIsNew)
 				return nil
@@ -41,6 +48,36 @@ func judgeCorrections(ctx context.Context, c *Controller, plan *Plan, known *mac
 		}
 	}
 	_ = comparing.Wait() // a failure is in the plan of its node
+}
+
+// judgeAwaited completes the plan of a node that has its config, and is silent.
+func judgeAwaited(p PlanNode, machine machines.Found) PlanNode {
+	if p.Power == string(bmc.Off) {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("it is powered off: run `provision bmc power on --cluster %s --node %s` first; if it lost power while it was installing, run `%s`",
+			p.Cluster, p.Node, reinstallCommand(p.node, Request{})))
+	}
+	if installingOn(machine) != nil && !p.config.ControlPlane() {
+		p.comparesLater = true
+		p.Reason += "; once it responds, it gets any change of its machine config"
+	}
+	return p
+}
+
+// compareLate finds the correction of a worker that was silent during the plan, as it is until its control planes work.
+func compareLate(ctx context.Context, n *node) error {
+	m, err := n.observe(ctx, observation.Target{})
+	if err != nil || m.System != observation.Configured {
+		return err
+	}
+	n.comparesLater = false
+	p := PlanNode{Cluster: n.Cluster, Node: n.Name, node: n.Node, host: m.Host, config: n.config, configured: m}
+	p = judgeCorrection(ctx, n.c, p, func() bool { return false })
+	if p.failure != nil {
+		return p.failure
+	}
+	n.correction = p.correction
+	n.amend(func(r *store.Node) { r.Warnings = slices.Concat(r.Warnings, p.Warnings) })
+	return nil
 }
 
 func judgeCorrection(ctx context.Context, c *Controller, p PlanNode, clusterIsNew func() bool) PlanNode {
@@ -73,7 +110,8 @@ func planCorrection(ctx context.Context, c *Controller, p PlanNode, found drift.
 	for _, key := range found.Keys {
 		changes = append(changes, key.String())
 	}
-	if !maps.Equal(found.Active.Images(), p.config.Images()) {
+	changesImages := !maps.Equal(found.Active.Images(), p.config.Images())
+	if changesImages {
 		changes = append(changes, "the images of Kubernetes changed")
 	}
 	if len(changes) == 0 {
@@ -90,6 +128,9 @@ func planCorrection(ctx context.Context, c *Controller, p PlanNode, found drift.
 	}
 	p.Warnings = append(p.Warnings, fit.warnings...)
 	p.correction = &correction{config: fit.config, changes: strings.Join(changes, ", "), reboots: found.NeedsReboot()}
+	if found.RestartsAPI || changesImages { // a kubelet that has never reached the API server can keep the old static pods for minutes
+		p.correction.reboots = runsFromDisk(p.configured.Running)
+	}
 	p.state = Configured // no control plane bootstraps meanwhile
 	p.Reason = "has never been Ready, and gets its changed machine config: " + p.correction.changes
 	if p.correction.reboots {
@@ -97,6 +138,8 @@ func planCorrection(ctx context.Context, c *Controller, p PlanNode, found drift.
 	}
 	return p
 }
+
+func runsFromDisk(r talos.Running) bool { return r.SystemDisk != "" && r.Install.Done() }
 
 // findCorrectionObstacle says why a node cannot take a changed config, or returns "".
 func findCorrectionObstacle(p PlanNode, found drift.Node) string {
@@ -111,7 +154,7 @@ func findCorrectionObstacle(p PlanNode, found drift.Node) string {
 		return "its address changes to " + found.NewHost
 	case running.Kubernetes.Registered && len(found.Breaks()) > 0:
 		return "it has joined Kubernetes with another " + strings.Join(found.Breaks(), " and ")
-	case running.SystemDisk != "" && running.Install.Done():
+	case runsFromDisk(running):
 		return ""
 	case !keepsDisk: // only maintenance mode has the checks before a disk is written
 		return "its install disk changes"

@@ -131,6 +131,9 @@ func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Ru
 	if n.endingBoot != "" && cmp.Or(running.BootID, n.endingBoot) == n.endingBoot {
 		return transition{}, nil
 	}
+	if n.comparesLater {
+		return transition{}, compareLate(ctx, n)
+	}
 	if n.correction != nil {
 		return transition{}, sendCorrection(ctx, n, host, running)
 	}
@@ -323,16 +326,24 @@ func (n *node) installFailed(ctx context.Context) (transition, error) {
 	case seen.what != "" && last == seen.what && !n.observed().returned:
 		return transition{}, failed(CauseNotInstalled, "after %s: %s%s", timeout, last, n.lastWords(ctx))
 	}
+	signers := findSigners(n, timeout)
+	if signers == signersComing {
+		return transition{}, nil
+	}
 	disks := describeBootDisks(n.installing)
 	f := failed(CauseNotInstalled, "it accepted its machine config and was unreachable for %s%s", timeout, disks)
 	otherwise := "if it is Talos, the screen shows what it lacks, such as its network or its installer image: fix that, and run `" + reinstallCommand(n.Node, Request{}) + "`"
 	switch {
 	case n.observed().returned:
 		f = failed(CauseNetworkAgain, "it booted from the network again after its install, and never responded from its disk in %s%s", timeout, disks)
-		otherwise = "to keep the network first, give the node a localBoot that its firmware understands"
+		otherwise = "to keep the network first, give the node a localBoot that its firmware understands; " +
+			"if its disk has nothing to boot, as after a power cut during the installation, run `" + reinstallCommand(n.Node, Request{}) + "`"
 	case seen.what != "":
 		f = failed(CauseNotInstalled, "after %s: %s%s", timeout, last, disks)
 	}
 	f.Hint = adviseBootOrder(n) + "; " + otherwise
+	if signers == signersFailed {
+		f.Hint = "fix the control planes first, because a worker only responds once one of them has signed its certificate; if it is still silent then, " + f.Hint
+	}
 	return transition{}, f
 }

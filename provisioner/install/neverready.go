@@ -18,7 +18,8 @@ import (
 
 const (
 	// cniCache is created on EPHEMERAL when the first pod gets its network (containernetworking/cni, libcni/api.go).
-	cniCache = "/var/lib/cni"
+	// Talos itself creates the directory above it.
+	cniCache = "/var/lib/cni/results"
 	// etcdData is created when etcd starts for the first time.
 	etcdData = constants.EtcdDataPath + "/member"
 )
@@ -62,7 +63,9 @@ func hasNeverWorked(ctx context.Context, c *Controller, cluster string, known *m
 	}
 	observed, err := c.observer(known).Observe(ctx, targets...)
 	for _, m := range observed {
-		isNewWorker := m.System == observation.Silent && m.Role == observation.Worker && m.Known.Installed() == ""
+		// A worker is silent until a control plane has signed its certificate.
+		unused := m.Known.Installed() == "" || installingOn(m.Known) != nil
+		isNewWorker := m.System == observation.Silent && m.Role == observation.Worker && unused
 		if m.System != observation.Maintenance && !isNewWorker && !isNeverReady(ctx, c.adminOf(m.Node), m) {
 			return false
 		}
@@ -76,8 +79,23 @@ func awaitsFirstEtcd(ctx context.Context, c *Controller, m *observation.Machine)
 	if showsEtcd(m.Running) || m.Etcd.Member == observation.Yes || !isNeverReady(ctx, admin, m) {
 		return false
 	}
-	cluster, err := c.registry().Identify(m.Node.Cluster)
-	return err == nil && cluster.EtcdSince.IsZero() && !mayHaveFile(ctx, admin, m.Host, etcdData)
+	return knowsNoEtcd(c, m.Node.Cluster) && !mayHaveFile(ctx, admin, m.Host, etcdData)
+}
+
+func knowsNoEtcd(c *Controller, name string) bool {
+	cluster, err := c.registry().Identify(name)
+	return err == nil && cluster.EtcdSince.IsZero()
+}
+
+// explainEtcdHold replaces the advice to bring other control planes back, if none was ever up. A silent node cannot prove that.
+func explainEtcdHold(c *Controller, p PlanNode, m *observation.Machine) PlanNode {
+	isNew := m.System == observation.Silent && installingOn(m.Known) != nil && m.Etcd.Member != observation.Yes
+	if p.Cause != CauseEtcd || !isNew || !knowsNoEtcd(c, p.Cluster) {
+		return p
+	}
+	f := held(CauseEtcd, "it does not respond, so it cannot show that it has no etcd data; the state knows no etcd of %s", p.Cluster)
+	f.Hint = "unless the cluster was bootstrapped by other means, repeat this command with --accept-data-loss"
+	return p.refuse(f)
 }
 
 // permitChange returns the failure for a node that has been held or swapped since the plan (I15).

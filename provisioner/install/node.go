@@ -42,8 +42,8 @@ type node struct {
 	manual bool
 	// foundEmpty means that the plan found the machine in maintenance.
 	foundEmpty bool
-	// beforeEtcd is as in the plan.
-	beforeEtcd bool
+	// beforeEtcd and comparesLater are as in the plan.
+	beforeEtcd, comparesLater bool
 	// plannedHost is where the plan found it, or looked for it.
 	plannedHost string
 	// bootedOver means that BootOver boots the node. Its installation stays, and it gets no config.
@@ -121,6 +121,7 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 	n.installing = installingOn(n.machine)
 	if n.installing != nil {
 		n.correction = p.correction
+		n.comparesLater = p.comparesLater
 	}
 	if p.Action != ActionHold && p.Action != ActionFail { // nothing was learnt about nodes that are left alone
 		n.machineRecord = n.machine.Adopt(p.Facts, time.Now())

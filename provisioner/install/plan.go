@@ -99,6 +99,8 @@ type PlanNode struct {
 	config machineconfig.Config
 	// correction is nil unless the node gets that config in place of the one that it runs.
 	correction *correction
+	// comparesLater means that the run looks for one when the node responds.
+	comparesLater bool
 	// beforeEtcd means that the installation to be wiped still waits for the first etcd of its cluster.
 	beforeEtcd bool
 	// talosFacts are what the Talos at host reported about its machine.

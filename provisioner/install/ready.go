@@ -42,6 +42,7 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 			continue
 		}
 		n.waiting.crashes, n.waiting.failures = running.Crashes, running.PersistentFailures()
+		n.waiting.unregistered = !running.Kubernetes.Registered && !running.Kubernetes.Unregistered
 		if n.run.steps.failure() != nil && n.awaitsNetwork(running) {
 			return transition{State: Installed, Step: stepNoNetwork, Message: "runs as " + running.Kubernetes.Name + " in Kubernetes, and is not Ready: the bootstrap steps have stopped"}, nil
 		}
@@ -117,6 +118,9 @@ func (n *node) readyFailed() (transition, error) {
 		failure.Hint = fmt.Sprintf("check the machine config for the error that Talos reports; `talosctl logs %s --nodes %s` has the whole log; retry to continue waiting", crashes[0].Service, n.host())
 	case len(n.waiting.failures) > 0:
 		failure.Hint = "fix the machine config for the error that Talos reports; `talosctl logs controller-runtime --nodes " + n.host() + "` has the whole log; retry to continue waiting"
+	case n.waiting.unregistered:
+		failure.Hint = "it has not registered with Kubernetes: check its time servers, kubernetesVersion, the cluster's endpoint and the flags of the API server; " +
+			"`talosctl dmesg --nodes " + n.host() + "` has Talos' errors; after a correction, `provision install --cluster " + n.Cluster + "` continues"
 	case !n.c.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
 		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see `provision cluster bootstrap " + n.Cluster + " --dry-run`, check the CNI's pods and retry"
 	case !n.c.bringsNetwork(n.Cluster):
@@ -140,7 +144,8 @@ func (c *Controller) clusterGrows(cluster string, timeout time.Duration) bool {
 		record := n.snapshot()
 		state := State(record.State)
 		underway := !state.GivenUp() && !n.done() && state.Rank() < Installed.Rank()
-		fresh := state == Installed && time.Since(record.Since) < timeout
+		endedWait := state == Installed || Cause(record.Cause) == CauseNotInstalled
+		fresh := endedWait && time.Since(record.Since) < timeout
 		if underway || fresh {
 			return true
 		}

@@ -81,7 +81,7 @@ func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.M
 	p.beforeEtcd = awaitsFirstEtcd(ctx, c, m)
 	m.Declared, p.InstallDisk = declaredVolumes(p.config.Data()), m.InstallDisk
 	if p = p.permitted(m, preflight.Reinstall, c.consentOf(p, request)); p.failure != nil {
-		return p
+		return explainEtcdHold(c, p, m)
 	}
 	reason := []string{"a configured Talos will be wiped: named with --reinstall"}
 	if !m.RunsConfig() {

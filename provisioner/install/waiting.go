@@ -15,8 +15,10 @@ const repeatInterval = time.Minute
 type waiting struct {
 	crashes  []talos.Crash // at its last answer
 	failures []talos.Failure
-	last     string
-	told     map[string]time.Time
+	// unregistered means that its kubelet has not reached Kubernetes, which no CNI would change.
+	unregistered bool
+	last         string
+	told         map[string]time.Time
 }
 
 // tellWaiting stores an event if the node waits for something else than before. Crashes come first,

@@ -1,0 +1,35 @@
+package install
+
+import "time"
+
+// signers is the state of the control planes of a run, without which a new worker does not open its Talos API.
+type signers int
+
+const (
+	signersUp signers = iota // or the run has none
+	signersComing
+	signersFailed
+)
+
+// findSigners counts control planes as coming until one has been up for the timeout.
+func findSigners(worker *node, timeout time.Duration) signers {
+	if worker.config.ControlPlane() {
+		return signersUp
+	}
+	worker.c.mu.Lock()
+	defer worker.c.mu.Unlock()
+	found := signersUp
+	for _, n := range worker.c.nodes {
+		r := n.snapshot()
+		switch state := State(r.State); {
+		case n.run != worker.run, !n.config.ControlPlane():
+		case n.done() && time.Since(r.Since) >= timeout:
+			return signersUp
+		case state == Failed && found == signersUp:
+			found = signersFailed
+		case !state.GivenUp() && state.Rank() >= Configured.Rank(): // an earlier one may be waiting for this worker's turn to end
+			found = signersComing
+		}
+	}
+	return found
+}
