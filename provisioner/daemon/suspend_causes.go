@@ -79,7 +79,12 @@ func (o *rolloutOp) suspendForDowngrade() error {
 	}
 	what := stopped{kind: described.changes.kind, values: map[string][]string{}}
 	for _, n := range nodesIn(d.newestGeneration(), plan.Cluster) { // the bad version may be meant for nodes that have not got it yet
-		if version, err := upgrade.ParseVersion(n.TalosVersion); err == nil && version.Compare(plan.Target) > 0 {
+		version, err := upgrade.ParseVersion(n.TalosVersion)
+		if err != nil {
+			continue
+		}
+		stopsAbove := version.Compare(plan.Target) < 0 && slices.Contains(described.touches, n.Name)
+		if version.Compare(plan.Target) > 0 || stopsAbove {
 			what.values[n.Name] = []string{versionValue(n, what.kind)}
 		}
 	}

@@ -98,6 +98,8 @@ func historySeeds() []uint64 {
 	if err != nil {
 		return []uint64{
 			0, 1, 2, 3, 4, 5,
+			390,  // a worker dies while the first probes run
+			716,  // a downgrade stops above the version in git
 			795,  // a working control plane is to be repaired while another is dead
 			1330, // a broken node is a version ahead of the others
 			1486, // a cordoned node is renamed

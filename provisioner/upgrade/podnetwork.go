@@ -24,9 +24,9 @@ func (r probeResult) isNetworkFailure() bool {
 }
 
 // probeWorkers notes, once, which probes the workers pass whose turns follow the first one. In a large cluster, it only gets to some.
-func (r *Runner) probeWorkers(ctx context.Context, plan Plan) {
+func (r *Runner) probeWorkers(ctx context.Context, plan Plan) (probed bool) {
 	if r.passedAtStart != nil || r.o.Rotation != nil {
-		return
+		return false
 	}
 	r.passedAtStart = map[string][]string{}
 	ctx, cancel := context.WithTimeout(ctx, 2*r.o.Timeouts.Call)
@@ -55,6 +55,7 @@ func (r *Runner) probeWorkers(ctx context.Context, plan Plan) {
 		})
 	}
 	_ = probing.Wait() // a node's own turn reports what it cannot do
+	return true
 }
 
 // hasLostInRollout reports whether a probe that fails before the node's change has passed when the rollout began.

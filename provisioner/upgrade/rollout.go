@@ -84,7 +84,10 @@ func (e *rollout) awaitTurn(ctx context.Context) (Plan, error) {
 		if err := e.PullAhead(ctx, pulls); err != nil {
 			return plan, err
 		}
-		e.probeWorkers(ctx, plan)
+		probed := e.probeWorkers(ctx, plan)
+		if probed && len(e.choose(plan)) > 1 { // if one of them has died meanwhile, the others would take that for its turn
+			continue
+		}
 		if since.IsZero() {
 			since = time.Now()
 		}
