@@ -22,8 +22,9 @@ func newSiteWithApp(t *testing.T, kind string, rebooted kubeapps.State) (upgrade
 	t.Helper()
 	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 2}}, Kubernetes: true, TimeScale: 0.01})
 	apps := kubeapps.Start(t, s.Kubernetes("prod"))
-	apps.Set("default", func(pod *corev1.Pod, reboots int) kubeapps.State {
-		if reboots > 0 && pod.Labels["app"] == "storage" {
+	apps.Set("default", func(pod *corev1.Pod, _ int) kubeapps.State {
+		// An emulated reboot can be over before the Node stops being Ready.
+		if pod.Labels["app"] == "storage" && len(s.machine(pod.Spec.NodeName).Boots()) > 1 {
 			return rebooted
 		}
 		return kubeapps.Ready

@@ -129,7 +129,7 @@ func TestI4AnOverrideThatIsNotKeptIsFollowedByNoPowerCycle(t *testing.T) {
 		t.Errorf("status %d, want %d", r.status, exitFailed)
 	}
 	e := last["node-01"]
-	if e.State != "Failed" || e.Message != "override not kept" || !strings.Contains(e.Hint, "bmc.bootMode") {
+	if e.State != "Failed" || e.Message != "override not kept" || e.Hint == "" || strings.Contains(e.Hint, "bmc.bootMode") { // its mode is right
 		t.Errorf("node-01 ended %+v", e)
 	}
 	untouched(t, liar)

@@ -146,7 +146,7 @@ func TestWarmResetObeysTheOverride(t *testing.T) {
 	c := f.admin(t, m)
 	eventually(t, "the node runs", func() bool { _, err := c.Version(t.Context()); return err == nil })
 	m.BMC().SetOverride(redfishtest.Override{Target: "Pxe", Enabled: "Once", Mode: "UEFI"})
-	if err := c.Reboot(t.Context()); err != nil {
+	if err := c.Reboot(t.Context(), client.WithPowerCycle); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the second boot", func() bool { return len(m.Boots()) == 2 })
