@@ -31,7 +31,7 @@ func requestAll(ctx context.Context, services []string) error {
 		get := func(ctx context.Context) error { return getPage(ctx, url) }
 		running.Go(func() { repeatRequest(ctx, results, service, get) })
 	}
-	repeatRequest(ctx, results, "kube-dns", lookUpService)
+	repeatRequest(ctx, results, "kube-dns", new(dnsClient).lookUpService)
 	running.Wait()
 	return results.Close()
 }
@@ -72,7 +72,19 @@ func getPage(ctx context.Context, url string) error {
 	return response.Body.Close()
 }
 
-func lookUpService(ctx context.Context) error {
-	_, err := new(net.Resolver).LookupIP(ctx, "ip4", "kubernetes.default.svc.cluster.local.")
+// dnsClient makes each lookup a new flow. A random source port can match the conntrack entry of an earlier lookup, which leads
+// to its old endpoint until kube-proxy has learned that the pod has exited.
+type dnsClient struct{ sockets atomic.Int32 }
+
+func (c *dnsClient) dialFromNextPort(ctx context.Context, _, server string) (net.Conn, error) {
+	const firstPort, ports = 10000, 20000
+	port := firstPort + int(c.sockets.Add(1))%ports
+	dialer := net.Dialer{LocalAddr: &net.UDPAddr{Port: port}}
+	return dialer.DialContext(ctx, "udp", server)
+}
+
+func (c *dnsClient) lookUpService(ctx context.Context) error {
+	resolver := net.Resolver{PreferGo: true, Dial: c.dialFromNextPort}
+	_, err := resolver.LookupIP(ctx, "ip4", "kubernetes.default.svc.cluster.local.")
 	return err
 }
