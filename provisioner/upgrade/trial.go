@@ -85,7 +85,11 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 	case lifecycle.IsStoreError(err):
 		return transition{}, err
 	case err == nil && objection == nil:
-		return transition{State: Uncordoned, Message: "the change is confirmed", Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, nil
+		message := "the change is confirmed"
+		if n.trial.broken {
+			message = "it keeps the change; whether that repairs it is not verified yet"
+		}
+		return transition{State: Uncordoned, Message: message, Change: func(r *Record) { r.Host, r.Tried, r.TryEnds = host, time.Time{}, time.Time{} }}, nil
 	}
 	n.wave.leave(n.record.Node, err != nil)
 	left := n.leftovers(ctx, host)
