@@ -41,7 +41,7 @@ func TestACorrectedConfigReachesNodesThatHaveNeverBeenReady(t *testing.T) {
 			t.Parallel()
 			s := newSiteWithoutTime(t, fleet.Cluster{Name: "prod", ControlPlanes: 3, Workers: 1})
 			put(t, s.Fleet, "p.yaml", tc.patch)
-			s.provision("plan").says(t, exitDone, "machine.time.servers")
+			s.provision("plan").says(t, exitDone, "machine.time.servers", "next: provision install --cluster prod")
 			s.provision("config", "apply", "--dry-run").says(t, exitRefused, "`provision install --cluster prod`")
 			s.provision("install", "--yes").says(t, exitDone)
 			s.provision("config", "diff").says(t, exitDone)
@@ -146,4 +146,19 @@ func TestASilentWorkerNeitherBlocksNorMissesACorrection(t *testing.T) {
 	s.eventually("the correction of the control plane", func() bool { return len(s.sentTo(siteTimeServer)) == 1 })
 	bootWorker()
 	s.eventually("the correction of the worker", func() bool { return len(s.sentTo(siteTimeServer)) == 2 })
+}
+
+func TestThePrintedCommandFinishesANodeThatWasSwitchedOffAfterItsInstaller(t *testing.T) {
+	t.Parallel()
+	s := upgradeSite{t, newClusters(t, nil, singleNode)}
+	s.provision("install", "--yes", "--until", "configured").says(t, exitDone)
+	s.eventually("the boot from the disk", func() bool { return len(s.machine("node-01").Boots()) == 2 })
+	s.provision("bmc", "power", "off", "--node", "node-01", "--yes").says(t, exitDone)
+	commands := printedCommands(s.provision("plan").out)
+	if len(commands) == 0 {
+		t.Fatal("the plan has no command")
+	}
+	provision(t, append(commands[0], "--yes", "--config", s.ConfigFile())...).says(t, exitDone)
+	s.provision("install", "--yes").says(t, exitDone)
+	wantBootSources(t, s.machine("node-01"), "network", "disk", "disk")
 }

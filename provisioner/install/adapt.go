@@ -79,6 +79,7 @@ type diskOriginReader interface {
 
 // corrector has the calls for a node that has never been Ready.
 type corrector interface {
+	FailureCauses(ctx context.Context, host string) ([]string, error)
 	HasFile(ctx context.Context, host, path string) (bool, error)
 	Reconfigure(ctx context.Context, host string, data []byte, mode talos.ApplyMode, undoAfter time.Duration) error
 	Reboot(ctx context.Context, host string, mode talos.RebootMode) error
@@ -175,4 +176,7 @@ func (absent) Reconfigure(context.Context, string, []byte, talos.ApplyMode, time
 }
 func (absent) InstallerFailure(context.Context, string) (output string, failures int, err error) {
 	return "", 0, errors.ErrUnsupported
+}
+func (absent) FailureCauses(context.Context, string) ([]string, error) {
+	return nil, errors.ErrUnsupported
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -70,8 +71,15 @@ func compareLate(ctx context.Context, n *node) error {
 		return err
 	}
 	n.comparesLater = false
-	p := PlanNode{Cluster: n.Cluster, Node: n.Name, node: n.Node, host: m.Host, config: n.config, configured: m}
+	known, err := machines.Load(n.c.opts.Store)
+	if err != nil {
+		return &lifecycle.StoreError{Err: err}
+	}
+	p := PlanNode{Cluster: n.Cluster, Node: n.Name, TalosVersion: n.TalosVersion, node: n.Node, host: m.Host, config: n.config, configured: m}
 	p = judgeCorrection(ctx, n.c, p, func() bool { return false })
+	plan := Plan{Cluster: n.Cluster, Nodes: []PlanNode{p}}
+	n.c.judgeJoining(ctx, &plan, known)
+	p = plan.Nodes[0]
 	if p.failure != nil {
 		return p.failure
 	}

@@ -179,6 +179,8 @@ func (c *Controller) judgeInterrupted(p PlanNode, m *observation.Machine, reques
 	switch {
 	case wipes && p.Destroys == nil:
 		p.Destroys = []string{"all of its system disk, as that run was allowed to"}
+	case p.Reinstall && !wipes && State(r.State).Rank() < Maintenance.Rank():
+		reason += "; that run has ordered its wipe, and repeats it if the old installation still comes up"
 	case p.Reinstall && !wipes:
 		reason += "; that run already wiped it and will not wipe it again"
 	}

@@ -18,7 +18,7 @@ func awaitReady(ctx context.Context, n *node) (transition, error) {
 		if n.readyTimeLeft() > 0 {
 			return awaitReady(ctx, n)
 		}
-		return n.readyFailed()
+		return n.readyFailed(ctx)
 	})
 }
 
@@ -43,6 +43,7 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 		}
 		n.waiting.crashes, n.waiting.failures = running.Crashes, running.PersistentFailures()
 		n.waiting.unregistered = !running.Kubernetes.Registered && !running.Kubernetes.Unregistered
+		n.waiting.nodeNotReady = running.Kubernetes.Registered && !running.Kubernetes.Ready
 		if n.run.steps.failure() != nil && n.awaitsNetwork(running) {
 			return transition{State: Installed, Step: stepNoNetwork, Message: "runs as " + running.Kubernetes.Name + " in Kubernetes, and is not Ready: the bootstrap steps have stopped"}, nil
 		}
@@ -51,6 +52,9 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 				"runs as %s in Kubernetes, which has no CNI, as set in the machine configs: install the CNI now, with the kubeconfig of `provision cluster kubeconfig %s`", running.Kubernetes.Name, n.Cluster)}, nil
 		}
 		if n.lastObstacle = notReady(running); n.lastObstacle != "" {
+			if err := tellCauses(ctx, n); err != nil {
+				return transition{}, err
+			}
 			return transition{}, n.tellWaiting(cmp.Or(n.bootstrapWaits, n.lastObstacle))
 		}
 		n.rememberAddress(host, running.Version)
@@ -63,6 +67,7 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 		}
 		return transition{State: Ready, Message: message}, nil
 	}
+	n.waiting.nodeNotReady = false
 	n.lastObstacle = "its Talos API does not respond"
 	return transition{}, n.tellWaiting(n.lastObstacle)
 }
@@ -104,7 +109,7 @@ func (c *Controller) bringsNetwork(cluster string) bool {
 	return false
 }
 
-func (n *node) readyFailed() (transition, error) {
+func (n *node) readyFailed(ctx context.Context) (transition, error) {
 	timeout := n.c.budgets().ReadyTimeout
 	if n.c.clusterGrows(n.Cluster, timeout) {
 		return transition{}, nil
@@ -113,6 +118,9 @@ func (n *node) readyFailed() (transition, error) {
 		return transition{}, failed(CauseBootstrap, "etcd was not bootstrapped within %s: %s", timeout, n.waiting.withCrashes(waits))
 	}
 	failure := failed(CauseNotReady, "after %s %s", timeout, n.waiting.withCrashes(n.lastObstacle))
+	if causes := readCauses(ctx, n); causes != "" {
+		failure.Err = fmt.Errorf("%w; %s", failure.Err, causes)
+	}
 	switch crashes := n.waiting.crashes; {
 	case len(crashes) > 0:
 		failure.Hint = fmt.Sprintf("check the machine config for the error that Talos reports; `talosctl logs %s --nodes %s` has the whole log; retry to continue waiting", crashes[0].Service, n.host())
@@ -125,7 +133,7 @@ func (n *node) readyFailed() (transition, error) {
 		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see `provision cluster bootstrap " + n.Cluster + " --dry-run`, check the CNI's pods and retry"
 	case !n.c.bringsNetwork(n.Cluster):
 		failure.Hint = "the machine configs install no CNI, without which no node is Ready: install one, with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "` and retry"
-	case n.config.NetworkFromManifests() && strings.Contains(n.lastObstacle, "Ready"):
+	case n.config.NetworkFromManifests() && n.waiting.nodeNotReady:
 		failure.Hint = "the CNI may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "` and retry"
 	}
 	return transition{}, failure

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -17,8 +18,12 @@ type waiting struct {
 	failures []talos.Failure
 	// unregistered means that its kubelet has not reached Kubernetes, which no CNI would change.
 	unregistered bool
-	last         string
-	told         map[string]time.Time
+	// nodeNotReady means that it has registered, and Kubernetes does not call it Ready.
+	nodeNotReady bool
+	// causesRead is when its logs were last searched.
+	causesRead time.Time
+	last       string
+	told       map[string]time.Time
 }
 
 // tellWaiting stores an event if the node waits for something else than before. Crashes come first,
@@ -70,4 +75,24 @@ func (w *waiting) failureText() string {
 // withCrashes adds the crashes and the failing controllers to the reason of a failure.
 func (w *waiting) withCrashes(reason string) string {
 	return strings.Join(slices.DeleteFunc([]string{reason, w.crashText(), w.failureText()}, func(text string) bool { return text == "" }), "; ")
+}
+
+// readCauses returns the last errors of the node's static pods or kubelet, which Talos' own status lacks, or "".
+func readCauses(ctx context.Context, n *node) string {
+	n.waiting.causesRead = time.Now()
+	causes, _ := n.admin.FailureCauses(ctx, n.host()) // the wait is reported without them
+	return strings.Join(causes, "; ")
+}
+
+// tellCauses explains a long wait. A node that starts well logs errors too, and so does one that waits for the bootstrap.
+func tellCauses(ctx context.Context, n *node) error {
+	isDue := time.Since(latest(n.snapshot().Since, n.waiting.causesRead)) >= silenceInterval
+	if !isDue || n.bootstrapWaits != "" || n.c.clusterGrows(n.Cluster, silenceInterval) {
+		return nil
+	}
+	causes := readCauses(ctx, n)
+	if causes == "" {
+		return nil
+	}
+	return n.tell("not Ready yet: " + causes)
 }

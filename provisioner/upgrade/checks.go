@@ -28,7 +28,11 @@ func checkPresence(_ planner, m Machine, _ *PlanNode) []Finding {
 	case r.BootID == "":
 		return []Finding{Find(CodeDetailsUnknown, m.Name, "it does not report its boot ID, which is needed to recognise a reboot: %v", r.Err)}
 	case verdict.Unready(r) != "":
-		return []Finding{Find(CodeNotRunning, m.Name, "%s", verdict.Unready(r))}
+		found := []Finding{Find(CodeNotRunning, m.Name, "%s", verdict.Unready(r))}
+		if m.Installing && !r.Kubernetes.Ready {
+			found = append(found, Find(CodeNeverReady, m.Name, "it has not been seen Ready since its installation"))
+		}
+		return found
 	}
 	return nil
 }

@@ -149,6 +149,7 @@ const (
 	// These codes concern the trial of a machine config, and the repair of a node.
 	CodeHoldsVIP    Code = "holds-vip"           // the node holds the VIP, so it is the last control plane unless it is a canary
 	CodeAPIRestarts Code = "api-server-restarts" // the API server of the only control plane restarts
+	CodeNeverReady  Code = "never-ready"         // the node has not been seen Ready since its installation
 	CodeRepair      Code = "repair"              // a config has broken the node, so it gets the fixed one even if the cluster is unhealthy
 	CodeQuorum      Code = "etcd-quorum"         // a control plane is not repaired, because etcd may need its member for the quorum
 
@@ -278,6 +279,7 @@ var reasons = map[Code]reason{
 	CodeAddressTaken:    {ScopeNode, "give the node a free address; it follows when the other node has moved"},
 	CodeHoldsVIP:        {ScopeNote, "nothing; as a canary, choose another control plane"},
 	CodeAPIRestarts:     {ScopeNote, "nothing; pods keep running"},
+	CodeNeverReady:      {ScopeNote, "finish its installation with `provision install --cluster NAME`, which also sends a corrected config or Kubernetes version"},
 	CodeRepair:          {ScopeNote, "if its config or version is not the cause, skip the node with --exclude"},
 	CodeQuorum:          {ScopeRun, "bring the other members back first; `talosctl etcd status` shows them"},
 

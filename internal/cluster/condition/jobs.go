@@ -203,6 +203,8 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 			switch upgrade.Code(o.Code) {
 			case upgrade.CodeHeld:
 				b.Hint, b.Command = "wait until the machine may be changed again", f.command("release "+wording.FoldNames(o.Nodes))
+			case upgrade.CodeNeverReady:
+				b.Command = f.command("install")
 			case upgrade.CodeConfigInvalid:
 				b.Command = "provision inventory validate"
 			case upgrade.CodeConfigBreaking: // its hint has the command that accepts the change, which nobody should run unseen

@@ -155,7 +155,8 @@ func (e *editor) setKey(k key) error {
 		switch {
 		case before == after:
 		case n.Installed && !slices.Contains(records, k.name):
-			return fmt.Errorf("%w: %s is installed, and its %s would change from %q to %q, which the running node would not pick up: keep that value", ErrRefused, n.Name, k.name, before, after)
+			return fmt.Errorf("%w: %s is installed, and its %s would change from %q to %q, which the running node would not pick up: "+
+				"keep that value, or change it in %s and see what that takes with `provision plan --cluster %s`", ErrRefused, n.Name, k.name, before, after, e.fileFor(n, k.name), e.Name)
 		case common:
 			e.set(e.fileFor(n, k.name), k.name, values...)
 		default:

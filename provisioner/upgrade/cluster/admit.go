@@ -41,6 +41,10 @@ func Explain(plan upgrade.Plan) string { return strings.Join(Summary(plan).Obsta
 
 func obstacles(plan upgrade.Plan) []web.Obstacle {
 	found := plan.Blocked()
+	neverReady := slices.DeleteFunc(plan.All(), func(f upgrade.Finding) bool { return f.Code != upgrade.CodeNeverReady })
+	if len(found) > 0 && len(neverReady) > 0 { // the other remedies are for a cluster that has worked
+		found = neverReady
+	}
 	if len(found) == 0 {
 		found = slices.DeleteFunc(plan.All(), func(f upgrade.Finding) bool {
 			return f.Blocks != upgrade.ScopeNode && f.Code != upgrade.CodeCheckFailed
