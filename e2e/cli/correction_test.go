@@ -3,6 +3,7 @@ package cli_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -112,6 +113,7 @@ func TestTheFirstFailureOfAnInstallerIsQuoted(t *testing.T) {
 	}
 	run.end()
 
+	s.provision("plan").says(t, exitDone, reason, "--reinstall node-01")
 	edit(t, s.Fleet, "provision.yaml", "installTimeout: 2m", "installTimeout: 1s")
 	_, last := provisionCluster(t, s.Fleet, "prod")
 	failure := last["node-01"]
@@ -161,4 +163,44 @@ func TestThePrintedCommandFinishesANodeThatWasSwitchedOffAfterItsInstaller(t *te
 	provision(t, append(commands[0], "--yes", "--config", s.ConfigFile())...).says(t, exitDone)
 	s.provision("install", "--yes").says(t, exitDone)
 	wantBootSources(t, s.machine("node-01"), "network", "disk", "disk")
+}
+
+func TestOnePrintedCommandReinstallsARackThatLostPowerWhileItWasInstalling(t *testing.T) {
+	t.Parallel()
+	s := upgradeSite{t, newClusters(t, func(m *fleet.Machine) {
+		m.Faults.InstallerError = "the power fails before it is through"
+	}, fleet.Cluster{Name: "prod", ControlPlanes: 3, Workers: 1})}
+	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
+	run := startProcessOn(t, s.Fleet, "prod")
+	configured := map[string]bool{}
+	run.await("the configs of all nodes", func(e store.Event) bool {
+		if e.State == "Configured" {
+			configured[e.Node] = true
+		}
+		return len(configured) == len(s.Machines())
+	})
+	if err := run.cmd.Process.Signal(syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	run.end()
+	s.provision("bmc", "power", "off", "--node", "node-[01-04]", "--yes").says(t, exitDone)
+	for _, m := range s.Machines() {
+		m.Faults.InstallerError = ""
+	}
+	commands := printedCommands(s.provision("plan").out)
+	i := slices.IndexFunc(commands, func(c []string) bool { return slices.Contains(c, "--reinstall") })
+	if i < 0 {
+		t.Fatalf("the plan only has %q", commands)
+	}
+	provision(t, append(commands[i], "--yes", "--config", s.ConfigFile())...).says(t, exitDone)
+	provision(t, "cluster", "health", "prod", "--config", s.ConfigFile()).says(t, exitDone)
+}
+
+func TestTheOnlyChangedNodeOfANewClusterIsLeftToInstall(t *testing.T) {
+	t.Parallel()
+	s := newSiteWithoutTime(t, fleet.Cluster{Name: "prod", ControlPlanes: 2})
+	put(t, s.Fleet, "own.yaml", timePatch)
+	edit(t, s.Fleet, "nodes/prod/node-01.yaml", "\nip:", "\nconfigPatches: [../../own.yaml]\nip:")
+	s.provision("plan").says(t, exitDone, "next: provision install --cluster prod")
+	s.provision("config", "apply", "--dry-run").says(t, exitRefused, "`provision install --cluster prod`")
 }

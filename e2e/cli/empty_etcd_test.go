@@ -13,7 +13,7 @@ import (
 // printedCommands returns the arguments of each command of provision that a text quotes.
 func printedCommands(text string) (commands [][]string) {
 	for _, match := range regexp.MustCompile("`provision ([^`]+)`").FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1) {
-		commands = append(commands, strings.Fields(match[1]))
+		commands = append(commands, strings.Fields(strings.ReplaceAll(match[1], "'", "")))
 	}
 	return commands
 }

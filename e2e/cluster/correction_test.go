@@ -64,6 +64,7 @@ func TestARerunCorrectsTheFlagThatANewAPIServerRejects(t *testing.T) {
 		wantOutput(t, l, installProd, 1, "unknown flag")
 
 		l.WriteFile(file, patch+"event-ttl: 2h\n")
+		wantOutput(t, l, "sudo provision plan", 0, "next: provision install --cluster k8s-prod")
 		wantRerunToReachReady(l)
 	})
 }

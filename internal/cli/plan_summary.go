@@ -22,6 +22,8 @@ func rolloutHeading(p wholePlan, r web.Rollout) string {
 		heading = kind.Heading
 	}
 	switch {
+	case slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return o.Code == string(upgrade.CodeNeverReady) }): // its hint has the command
+		return heading
 	case r.Automatic && p.Inventory.Daemon && slices.ContainsFunc(r.Findings, isBreaking): // the daemon never applies that
 		return heading
 	case r.Automatic && p.Inventory.Daemon:

@@ -49,6 +49,8 @@ func (o outcome) next() string {
 		return "The reinstallation is unfinished."
 	case len(o.Unfinished) > 0:
 		return "To resume: " + o.flags.propose("install")
+	case slices.ContainsFunc(o.Failed, mayNeedWipe) && o.flags.reinstall == "":
+		return "Follow the advice above, and then finish the other nodes with: " + o.flags.propose("install")
 	case (len(o.Failed) > 0 || o.failed) && o.flags.reinstall != "":
 		return "When that is fixed, retry, and name each node that is not wiped yet with --reinstall: " + o.flags.propose("install")
 	case len(o.Failed) > 0, o.failed:
@@ -154,4 +156,9 @@ func printSkipped(w io.Writer, nodes []install.PlanNode) {
 			say(w, "  -> %s\n", g.key.hint)
 		}
 	}
+}
+
+// mayNeedWipe is true for a failure after which a plain retry may only wait again.
+func mayNeedWipe(n store.Node) bool {
+	return install.Cause(n.Cause) == install.CauseNotInstalled || install.Cause(n.Cause) == install.CauseNetworkAgain
 }

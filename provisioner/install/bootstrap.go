@@ -240,7 +240,11 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 	if stale {
 		return false, ""
 	}
-	return false, fmt.Sprintf("control plane %s does not respond, and may hold the cluster's data: start it, or remove it from the inventory", name)
+	doubt = fmt.Sprintf("control plane %s does not respond, and may hold the cluster's data: start it, or remove it from the inventory", name)
+	if installingOn(observer.Known.Find(inventoried, identity.Facts{})) != nil {
+		doubt += "; its installation is unfinished, so include it with `provision install --cluster " + inventoried.Cluster + "`"
+	}
+	return false, doubt
 }
 
 // notWaiting says why the etcd of a control plane neither waits for a bootstrap nor has members.

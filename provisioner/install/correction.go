@@ -31,16 +31,18 @@ type correction struct {
 // judgeCorrections compares the config of each node that the run would only wait for with that of the inventory.
 func judgeCorrections(ctx context.Context, c *Controller, plan *Plan, known *machines.Known) {
 	clusterIsNew := sync.OnceValue(func() bool { return hasNeverWorked(ctx, c, plan.Cluster, known) })
+	cut := sync.OnceValue(func() unbooted { return findUnbooted(ctx, c, plan.Cluster) })
 	var comparing errgroup.Group
 	comparing.SetLimit(fitParallel)
 	for i, p := range plan.Nodes {
-		resumesWaiting := p.Action == ActionResume && State(p.record.State).Rank() >= Configured.Rank()
+		mayHaveConfig := step(p.record.Step) == stepApplying && p.Power == string(bmc.Off)
+		resumesWaiting := p.Action == ActionResume && (mayHaveConfig || State(p.record.State).Rank() >= Configured.Rank())
 		waits := p.Action == ActionFollow || resumesWaiting
 		responds := p.configured != nil && p.configured.System == observation.Configured
 		switch {
 		case !waits, !p.Until.needsAccess(), p.config.Data() == nil:
 		case !responds:
-			plan.Nodes[i] = judgeAwaited(p, known.Find(p.node, p.Facts))
+			plan.Nodes[i] = judgeAwaited(p, known.Find(p.node, p.Facts), cut)
 		default:
 			comparing.Go(func() error {
 				plan.Nodes[i] = judgeCorrection(ctx, c, p, clusterIsNew)
@@ -52,10 +54,10 @@ func judgeCorrections(ctx context.Context, c *Controller, plan *Plan, known *mac
 }
 
 // judgeAwaited completes the plan of a node that has its config, and is silent.
-func judgeAwaited(p PlanNode, machine machines.Found) PlanNode {
+func judgeAwaited(p PlanNode, machine machines.Found, cut func() unbooted) PlanNode {
 	if p.Power == string(bmc.Off) {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("it is powered off: run `provision bmc power on --cluster %s --node %s` first; if it lost power while it was installing, run `%s`",
-			p.Cluster, p.Node, reinstallCommand(p.node, Request{})))
+		p.Warnings = append(p.Warnings, fmt.Sprintf("it is powered off: run `provision bmc power on --cluster %s --node %s` first; %s",
+			p.Cluster, p.Node, cut().advisePowerCut(p.node)))
 	}
 	if installingOn(machine) != nil && !p.config.ControlPlane() {
 		p.comparesLater = true
@@ -91,6 +93,9 @@ func compareLate(ctx context.Context, n *node) error {
 func judgeCorrection(ctx context.Context, c *Controller, p PlanNode, clusterIsNew func() bool) PlanNode {
 	admin := c.adminOf(p.node)
 	m := p.configured
+	if !runsFromDisk(m.Running) {
+		p.Warnings = append(p.Warnings, warnOfFailedInstaller(ctx, admin, m.Host, p.node)...)
+	}
 	isNew := isNeverReady(ctx, admin, m)
 	if isNew && mayHaveFile(ctx, admin, m.Host, etcdData) {
 		isNew = clusterIsNew()

@@ -336,13 +336,13 @@ func (n *node) installFailed(ctx context.Context) (transition, error) {
 	switch {
 	case n.observed().returned:
 		f = failed(CauseNetworkAgain, "it booted from the network again after its install, and never responded from its disk in %s%s", timeout, disks)
-		otherwise = "to keep the network first, give the node a localBoot that its firmware understands; " +
-			"if its disk has nothing to boot, as after a power cut during the installation, run `" + reinstallCommand(n.Node, Request{}) + "`"
+		otherwise = "to keep the network first, give the node a localBoot that its firmware understands"
 	case seen.what != "":
 		f = failed(CauseNotInstalled, "after %s: %s%s", timeout, last, disks)
 	}
-	f.Hint = adviseBootOrder(n) + "; " + otherwise
-	if signers == signersFailed {
+	f.Hint = adviseBootOrder(n) + "; " + otherwise + "; " + n.run.cut.find(ctx, n.c, n.Cluster).advisePowerCut(n.Node)
+	lacksSigners := signers == signersAbsent && knowsNoEtcd(n.c, n.Cluster)
+	if signers == signersFailed || lacksSigners {
 		f.Hint = "fix the control planes first, because a worker only responds once one of them has signed its certificate; if it is still silent then, " + f.Hint
 	}
 	return transition{}, f

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/talos-provision/provision/inventory"
 )
 
 const (
@@ -46,6 +48,19 @@ func watchInstaller(ctx context.Context, n *node, host string) error {
 
 func installerFailed(n *node) *Failure {
 	f := failed(CauseNotInstalled, "its installer has failed: %s", n.installer.output)
-	f.Hint = fmt.Sprintf("fix what the installer reports, or choose another install disk; then run `%s`", reinstallCommand(n.Node, Request{}))
+	f.Hint = adviseFailedInstaller(n.Node)
 	return f
+}
+
+func adviseFailedInstaller(n inventory.Node) string {
+	return fmt.Sprintf("fix what the installer reports, or choose another install disk; then run `%s`", reinstallCommand(n, Request{}))
+}
+
+// warnOfFailedInstaller keeps a plan from showing such a node as one that only needs time.
+func warnOfFailedInstaller(ctx context.Context, admin wholeAdmin, host string, n inventory.Node) []string {
+	output, _, _ := admin.InstallerFailure(ctx, host) // the run reads it again
+	if output == "" {
+		return nil
+	}
+	return []string{"its installer has failed: " + output + "; " + adviseFailedInstaller(n)}
 }

@@ -54,14 +54,18 @@ func isNeverReady(ctx context.Context, admin wholeAdmin, m *observation.Machine)
 	return m.System == observation.Configured && installingOn(m.Known) != nil && !mayHaveWorked(ctx, admin, m.Host, m.Running)
 }
 
-// hasNeverWorked reports whether no node of a cluster has been Ready. Only then may the members of its etcd restart together.
-func hasNeverWorked(ctx context.Context, c *Controller, cluster string, known *machines.Known) bool {
+func observeCluster(ctx context.Context, c *Controller, cluster string, known *machines.Known) ([]*observation.Machine, error) {
 	nodes := c.current().of(cluster)
 	targets := make([]observation.Target, 0, len(nodes))
 	for _, n := range nodes {
 		targets = append(targets, observation.Target{Node: n, NoBMC: true})
 	}
-	observed, err := c.observer(known).Observe(ctx, targets...)
+	return c.observer(known).Observe(ctx, targets...)
+}
+
+// hasNeverWorked reports whether no node of a cluster has been Ready. Only then may the members of its etcd restart together.
+func hasNeverWorked(ctx context.Context, c *Controller, cluster string, known *machines.Known) bool {
+	observed, err := observeCluster(ctx, c, cluster, known)
 	for _, m := range observed {
 		// A worker is silent until a control plane has signed its certificate.
 		unused := m.Known.Installed() == "" || installingOn(m.Known) != nil

@@ -127,7 +127,8 @@ func (n *node) readyFailed(ctx context.Context) (transition, error) {
 	case len(n.waiting.failures) > 0:
 		failure.Hint = "fix the machine config for the error that Talos reports; `talosctl logs controller-runtime --nodes " + n.host() + "` has the whole log; retry to continue waiting"
 	case n.waiting.unregistered:
-		failure.Hint = "it has not registered with Kubernetes: check its time servers, kubernetesVersion, the cluster's endpoint and the flags of the API server; " +
+		failure.Hint = "it has not registered with Kubernetes: check that it can pull " + cmp.Or(n.config.Images()[talos.Kubelet], "the kubelet") +
+			", its time servers, the cluster's endpoint and the flags of the API server; " +
 			"`talosctl dmesg --nodes " + n.host() + "` has Talos' errors; after a correction, `provision install --cluster " + n.Cluster + "` continues"
 	case !n.c.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
 		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see `provision cluster bootstrap " + n.Cluster + " --dry-run`, check the CNI's pods and retry"

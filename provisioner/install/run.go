@@ -86,6 +86,7 @@ type run struct {
 	away          away
 	hooks         runHooks
 	steps         runSteps
+	cut           recentUnbooted
 	outsideWindow bool // as in the request
 	drainTimeout  time.Duration
 	reinstalls    bool         // whether it wipes any node

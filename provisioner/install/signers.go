@@ -6,7 +6,8 @@ import "time"
 type signers int
 
 const (
-	signersUp signers = iota // or the run has none
+	signersUp     signers = iota
+	signersAbsent         // the run has none that has its config
 	signersComing
 	signersFailed
 )
@@ -18,14 +19,14 @@ func findSigners(worker *node, timeout time.Duration) signers {
 	}
 	worker.c.mu.Lock()
 	defer worker.c.mu.Unlock()
-	found := signersUp
+	found := signersAbsent
 	for _, n := range worker.c.nodes {
 		r := n.snapshot()
 		switch state := State(r.State); {
 		case n.run != worker.run, !n.config.ControlPlane():
 		case n.done() && time.Since(r.Since) >= timeout:
 			return signersUp
-		case state == Failed && found == signersUp:
+		case state == Failed && found == signersAbsent:
 			found = signersFailed
 		case !state.GivenUp() && state.Rank() >= Configured.Rank(): // an earlier one may be waiting for this worker's turn to end
 			found = signersComing

@@ -78,7 +78,8 @@ func (r *Runner) isRequestedRepair(s Survey, m Machine) bool {
 		return false
 	}
 	selected := slices.DeleteFunc(slices.Clone(s.Machines), r.o.Excludes)
-	if !r.o.Software.kind().Configures {
+	isNeverReady := m.Installing && !m.Running.Kubernetes.Ready // `install` also reboots it if that is needed
+	if !r.o.Software.kind().Configures || isNeverReady {
 		return len(selected) == 1 && s.ails(m)
 	}
 	return s.ails(m) || len(selected) == 1 && len(s.Machines) > 1 && !m.Drift.Live && m.unconverged()

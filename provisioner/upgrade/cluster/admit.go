@@ -42,7 +42,7 @@ func Explain(plan upgrade.Plan) string { return strings.Join(Summary(plan).Obsta
 func obstacles(plan upgrade.Plan) []web.Obstacle {
 	found := plan.Blocked()
 	neverReady := slices.DeleteFunc(plan.All(), func(f upgrade.Finding) bool { return f.Code != upgrade.CodeNeverReady })
-	if len(found) > 0 && len(neverReady) > 0 { // the other remedies are for a cluster that has worked
+	if len(neverReady) > 0 && (len(found) > 0 || slices.Contains(plan.Differing(), neverReady[0].Node)) { // the other remedies are for a cluster that has worked
 		found = neverReady
 	}
 	if len(found) == 0 {

@@ -1,0 +1,74 @@
+package install
+
+import (
+	"context"
+	"slices"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+// unbooted has the silent nodes of a cluster without an etcd that have got their config, and were never seen running from their disk.
+type unbooted struct {
+	names []string
+	// waiting also has the other nodes that a run has booted.
+	waiting []string
+}
+
+// findUnbooted finds none if any node shows an etcd.
+func findUnbooted(ctx context.Context, c *Controller, cluster string) (found unbooted) {
+	known, err := machines.Load(c.opts.Store)
+	if err != nil || !knowsNoEtcd(c, cluster) {
+		return unbooted{}
+	}
+	observed, err := observeCluster(ctx, c, cluster, known)
+	if err != nil {
+		return unbooted{}
+	}
+	for _, m := range observed {
+		if showsEtcd(m.Running) {
+			return unbooted{}
+		}
+		isCut := m.System == observation.Silent && installingOn(m.Known) != nil && awaitsFirstBoot(m.Record)
+		if isCut {
+			found.names = append(found.names, m.Node.Name)
+		}
+		if isCut || !m.Record.LastPowerOn.IsZero() {
+			found.waiting = append(found.waiting, m.Node.Name)
+		}
+	}
+	return found
+}
+
+// awaitsFirstBoot is false for a node that its operator has taken over after --until configured.
+func awaitsFirstBoot(r store.Node) bool {
+	isInstalling := State(r.State) == Configured || step(r.Step) == stepApplying
+	hasTimedOut := Cause(r.Cause) == CauseNotInstalled || Cause(r.Cause) == CauseNetworkAgain
+	return Goal(r.Goal) != UntilConfigured && (isInstalling || hasTimedOut)
+}
+
+// advisePowerCut names all of them, because etcd is not bootstrapped while any control plane is silent.
+func (u unbooted) advisePowerCut(n inventory.Node) string {
+	if slices.Contains(u.names, n.Name) {
+		command := wording.Command("provision", "install", "--cluster", n.Cluster, "--node", wording.FoldNames(u.waiting), "--reinstall", wording.FoldNames(u.names))
+		// A silent control plane cannot show that it has no etcd data.
+		return "if the power failed during the installation, and nobody has bootstrapped the cluster by other means, run `" + command + " --accept-data-loss`"
+	}
+	return "if the power failed during the installation, run `" + reinstallCommand(n, Request{}) + "`"
+}
+
+// recentUnbooted lets the nodes that time out together share one look at their cluster.
+type recentUnbooted struct {
+	looking singleflight.Group
+}
+
+func (r *recentUnbooted) find(ctx context.Context, c *Controller, cluster string) unbooted {
+	result := <-r.looking.DoChan("", func() (any, error) { return findUnbooted(ctx, c, cluster), nil })
+	found, _ := result.Val.(unbooted)
+	return found
+}
