@@ -179,13 +179,19 @@ func (c *Controller) judgeInterrupted(p PlanNode, m *observation.Machine, reques
 	switch {
 	case wipes && p.Destroys == nil:
 		p.Destroys = []string{"all of its system disk, as that run was allowed to"}
-	case p.Reinstall && !wipes && State(r.State).Rank() < Maintenance.Rank():
-		reason += "; that run has ordered its wipe, and repeats it if the old installation still comes up"
 	case p.Reinstall && !wipes:
-		reason += "; that run already wiped it and will not wipe it again"
+		reason += describeOrderedWipe(r)
 	}
 	p.record = r
 	return p.decide(ActionResume, reason)
+}
+
+// describeOrderedWipe only counts maintenance mode as proof, because the machine may have missed its wipe script.
+func describeOrderedWipe(r store.Node) string {
+	if State(r.State).Rank() < Maintenance.Rank() {
+		return "; that run has ordered its wipe, and repeats it if the old installation still comes up"
+	}
+	return "; that run already wiped it and will not wipe it again"
 }
 
 // judgeMaintenance decides about a machine that waits for a config. Without one, only a new boot gives

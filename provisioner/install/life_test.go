@@ -462,7 +462,7 @@ func TestAnInstalledNodeWaitsForTheControlPlanesThatAreOnTheirWay(t *testing.T) 
 			_, n, other := inLife(t, &site{}, Installed, stepNone)
 			n.record.Since = time.Now().Add(-2 * time.Hour)
 			other.record.State, other.record.Since = string(tt.other), time.Now().Add(-tt.since)
-			if _, err := n.readyFailed(); (err != nil) != tt.fails {
+			if _, err := n.readyFailed(t.Context()); (err != nil) != tt.fails {
 				t.Errorf("%v, want a failure: %t", err, tt.fails)
 			}
 		})
