@@ -113,6 +113,11 @@ var refusals = []struct {
 	{upgrade.CodeVersionUnknown, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Running.Version = "" }},
 	{upgrade.CodeNotRunning, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Running.Stage = "booting" }},
 	{upgrade.CodeNotRunning, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Running.Ready = false }},
+	{upgrade.CodeNeverReady, upgrade.ScopeNote, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) {
+		s.Machines[3].Installing = true
+		s.Machines[3].Running.Ready = false
+		s.Machines[3].Running.Kubernetes.Ready = false
+	}},
 	{upgrade.CodeDetailsUnknown, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].DetailsErr = talos.ErrNotAuthorized }},
 	{upgrade.CodeDetailsUnknown, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Running.BootID = "" }},
 	{upgrade.CodePath, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Running.Version = "v1.11.3" }},
