@@ -204,3 +204,50 @@ func TestTheOnlyChangedNodeOfANewClusterIsLeftToInstall(t *testing.T) {
 	s.provision("plan").says(t, exitDone, "next: provision install --cluster prod")
 	s.provision("config", "apply", "--dry-run").says(t, exitRefused, "`provision install --cluster prod`")
 }
+
+func TestAnInstallationThatLosesPowerSaysSoAndItsCommandFinishesIt(t *testing.T) {
+	t.Parallel()
+	s := upgradeSite{t, newClusters(t, nil, singleNode)}
+	m := s.machine("node-01")
+	s.provision("install", "--yes", "--until", "configured").says(t, exitDone)
+	s.eventually("the boot from the disk", func() bool { return len(m.Boots()) == 2 })
+	s.provision("bmc", "power", "off", "--node", "node-01", "--yes").says(t, exitDone)
+	edit(t, s.Fleet, "provision.yaml", "installTimeout: 2m", "installTimeout: 1s")
+	_, last := provisionCluster(t, s.Fleet, "prod")
+	commands := printedCommands(last["node-01"].Hint)
+	if len(commands) == 0 {
+		t.Fatalf("the failure has no command: %+v", last["node-01"])
+	}
+	edit(t, s.Fleet, "provision.yaml", "installTimeout: 1s", "installTimeout: 2m")
+	provision(t, append(commands[0], "--yes", "--config", s.ConfigFile())...).says(t, exitDone)
+	s.provision("install", "--yes").says(t, exitDone)
+	wantBootSources(t, m, "network", "disk", "disk")
+}
+
+func TestThePrintedCommandStartsOverWithANodeThatCannotPullItsInstaller(t *testing.T) {
+	t.Parallel()
+	s := upgradeSite{t, newClusters(t, func(m *fleet.Machine) { m.Faults.PullFails = true }, singleNode)}
+	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
+	edit(t, s.Fleet, "provision.yaml", "installTimeout: 2m", "installTimeout: 5s")
+	_, last := provisionCluster(t, s.Fleet, "prod")
+	commands := printedCommands(last["node-01"].Hint)
+	i := slices.IndexFunc(commands, func(c []string) bool { return slices.Contains(c, "--reinstall") })
+	if i < 0 {
+		t.Fatalf("the failure has no command that starts over: %+v", last["node-01"])
+	}
+	edit(t, s.Fleet, "provision.yaml", "installTimeout: 5s", "installTimeout: 2m")
+	s.machine("node-01").Faults.PullFails = false
+	provision(t, append(commands[i], "--yes", "--config", s.ConfigFile())...).says(t, exitDone)
+}
+
+func TestHealthLeadsToThePlanForANodeThatIsNotInstalled(t *testing.T) {
+	t.Parallel()
+	s := upgradeSite{t, newClusters(t, nil, fleet.Cluster{Name: "prod", ControlPlanes: 1, Workers: 1})}
+	s.provision("install", "--yes", "--node", "node-01").says(t, exitDone)
+	health := s.provision("cluster", "health")
+	commands := printedCommands(health.out + health.err)
+	if len(commands) == 0 || commands[0][0] != "plan" {
+		t.Fatalf("the first advice is no plan: %+v", health)
+	}
+	provision(t, append(commands[0], "--config", s.ConfigFile())...).says(t, exitDone, "1 to install")
+}

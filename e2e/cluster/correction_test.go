@@ -61,7 +61,9 @@ func TestARerunCorrectsTheFlagThatANewAPIServerRejects(t *testing.T) {
 		prepareRack(l, readme, taloslab.NewKubernetes)
 		l.WriteFile(file, patch+"event-tll: 2h\n")
 		l.SetKeys("provision.yaml", "budgets: {installTimeout: 40s, readyTimeout: 90s}\n")
-		wantOutput(t, l, installProd, 1, "unknown flag")
+		const export = "export TALOSCONFIG=configs/k8s-prod/talosconfig"
+		wantOutput(t, l, installProd, 1, "unknown flag", export, "talosctl dmesg --nodes 10.40.0.11")
+		enter(l, export+" && talosctl dmesg --nodes 10.40.0.11")
 
 		l.WriteFile(file, patch+"event-ttl: 2h\n")
 		wantOutput(t, l, "sudo provision plan", 0, "next: provision install --cluster k8s-prod")

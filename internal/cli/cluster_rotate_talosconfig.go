@@ -34,12 +34,17 @@ func (s *session) renewTalosconfig(ctx context.Context, cluster string, b *rotat
 	}
 	if last.TalosCA != "" && !last.Reverted && len(files) == 0 {
 		say(s.errOut, "Every older talosconfig is refused. `%s` writes a new one into %s.\n",
-			s.flags.propose("cluster init"), rootForReports(filepath.Join(filepath.Dir(filepath.Clean(s.config.Inventory)), "configs", cluster)))
+			s.flags.propose("cluster init"), rootForReports(s.configFolderOf(cluster)))
 	}
 	if last.KubernetesCA != "" && !last.Reverted {
 		say(s.errOut, "Every older kubeconfig is refused. `%s` gets a new one.\n", s.flags.propose("cluster kubeconfig", "--merge"))
 	}
 	return nil
+}
+
+// configFolderOf returns where `cluster init` puts the files of a cluster.
+func (s *session) configFolderOf(cluster string) string {
+	return filepath.Join(filepath.Dir(filepath.Clean(s.config.Inventory)), "configs", cluster)
 }
 
 // talosconfigOf returns "" if a node names no talosconfig, or a command that prints one.

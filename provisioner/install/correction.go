@@ -56,8 +56,7 @@ func judgeCorrections(ctx context.Context, c *Controller, plan *Plan, known *mac
 // judgeAwaited completes the plan of a node that has its config, and is silent.
 func judgeAwaited(p PlanNode, machine machines.Found, cut func() unbooted) PlanNode {
 	if p.Power == string(bmc.Off) {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("it is powered off: run `provision bmc power on --cluster %s --node %s` first; %s",
-			p.Cluster, p.Node, cut().advisePowerCut(p.node)))
+		p.Warnings = append(p.Warnings, "it is powered off: "+advisePowerOn(p.node, cut()))
 	}
 	if installingOn(machine) != nil && !p.config.ControlPlane() {
 		p.comparesLater = true

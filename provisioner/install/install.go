@@ -324,7 +324,13 @@ func (n *node) installFailed(ctx context.Context) (transition, error) {
 	case n.installer.output != "":
 		return transition{}, installerFailed(n)
 	case seen.what != "" && last == seen.what && !n.observed().returned:
-		return transition{}, failed(CauseNotInstalled, "after %s: %s%s", timeout, last, n.lastWords(ctx))
+		f := failed(CauseNotInstalled, "after %s: %s%s", timeout, last, n.lastWords(ctx))
+		f.Hint = adviseStuckInstaller(n.Node)
+		return transition{}, f
+	case isPoweredOff(ctx, n):
+		f := failed(CauseNotInstalled, "it accepted its machine config, and its BMC now reports that it is off")
+		f.Hint = advisePowerOn(n.Node, n.run.cut.find(ctx, n.c, n.Cluster))
+		return transition{}, f
 	}
 	signers := findSigners(n, timeout)
 	if signers == signersComing {

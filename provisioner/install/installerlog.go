@@ -56,6 +56,13 @@ func adviseFailedInstaller(n inventory.Node) string {
 	return fmt.Sprintf("fix what the installer reports, or choose another install disk; then run `%s`", reinstallCommand(n, Request{}))
 }
 
+// adviseStuckInstaller is for a node that responds from memory. Talos retries a pull only for a while.
+func adviseStuckInstaller(n inventory.Node) string {
+	return fmt.Sprintf("it usually cannot pull its installer image: check machine.install.image, DNS, the gateway and the registry; "+
+		"`provision install --cluster %s` sends a corrected config and keeps waiting; if the error stays after that, start over with `%s`",
+		n.Cluster, reinstallCommand(n, Request{}))
+}
+
 // warnOfFailedInstaller keeps a plan from showing such a node as one that only needs time.
 func warnOfFailedInstaller(ctx context.Context, admin wholeAdmin, host string, n inventory.Node) []string {
 	output, _, _ := admin.InstallerFailure(ctx, host) // the run reads it again

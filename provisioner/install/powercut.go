@@ -2,10 +2,12 @@ package install
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"golang.org/x/sync/singleflight"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
@@ -60,6 +62,19 @@ func (u unbooted) advisePowerCut(n inventory.Node) string {
 		return "if the power failed during the installation, and nobody has bootstrapped the cluster by other means, run `" + command + " --accept-data-loss`"
 	}
 	return "if the power failed during the installation, run `" + reinstallCommand(n, Request{}) + "`"
+}
+
+func isPoweredOff(ctx context.Context, n *node) bool {
+	if n.manual {
+		return false
+	}
+	n.readProgress(ctx)
+	return n.silence.progress.Power == bmc.Off
+}
+
+// advisePowerOn is for a node that has its config, and is off.
+func advisePowerOn(n inventory.Node, cut unbooted) string {
+	return fmt.Sprintf("run `provision bmc power on --cluster %s --node %s` first; %s", n.Cluster, n.Name, cut.advisePowerCut(n))
 }
 
 // recentUnbooted lets the nodes that time out together share one look at their cluster.

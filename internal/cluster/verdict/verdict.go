@@ -175,6 +175,9 @@ func Judge(o Observation) Verdict {
 	}
 	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.networkFindings(), o.Warnings(), o.rotationFindings())
 	for i, f := range v.Findings {
+		if f.Code == Unreachable && !o.isInstalled(f.Node) { // it may wait in maintenance mode at a leased address
+			f.Hint = "if it is not installed yet, `provision plan --cluster NAME` shows what it lacks; otherwise " + f.Hint
+		}
 		if f.Code == Unreachable && o.Etcd.Leader() != "" { // a removal needs the quorum
 			f.Hint += "; " + DeadHint(o.Cluster, f.Node)
 		}
@@ -182,6 +185,10 @@ func Judge(o Observation) Verdict {
 	}
 	v.Status = StatusOf(v.Findings)
 	return v
+}
+
+func (o Observation) isInstalled(name string) bool {
+	return slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.Name == name && n.Installed })
 }
 
 // FillHint makes the commands of a remedy complete.
