@@ -9,12 +9,15 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/testutil/kubeapps"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // newSiteWithApp has two workers with a pod each, which is in a state from the next boot of its node on.
@@ -63,7 +66,15 @@ func TestI27AnUpgradeThatCrashesADaemonSetStopsAtItsCanaryUntilThatIsAccepted(t 
 		t.Fatalf("%v are cordoned; versions (-want +got):\n%s", s.cordoned(), diff)
 	}
 	s.runPrintedKubectl(failed, "annotate")
-	s.provision("resume", "--yes").says(t, exitDone, "2 upgraded")
+	s.provision("resume", "--dry-run").says(t, exitDone, workloads.SkipAnnotation+"-")
+	resumed := s.provision("resume", "--yes")
+	resumed.says(t, exitDone, "2 upgraded")
+	_, summary, _ := strings.Cut(resumed.out, "Upgraded")
+	s.runPrintedKubectl(result{out: summary}, "annotate")
+	set, err := s.Kubernetes("prod").Client.AppsV1().DaemonSets("default").Get(t.Context(), "storage", metav1.GetOptions{})
+	if err != nil || set.Annotations[workloads.SkipAnnotation] != "" {
+		t.Errorf("the command of the result has not removed the annotation: %v", err)
+	}
 }
 
 func TestI27AReinstallationThatBreaksAWorkloadSparesTheNextNodeAlsoAfterAKill(t *testing.T) {
@@ -95,4 +106,30 @@ func TestI27AReinstallationThatBreaksAWorkloadSparesTheNextNodeAlsoAfterAKill(t 
 	if ready := apps.CountReady(t.Context(), "default", "storage"); ready != 2 {
 		t.Errorf("the run has ended with %d Ready pods", ready)
 	}
+}
+
+func TestI24AfterARevertNoCommandAdvisesToContinueTheRollout(t *testing.T) {
+	t.Parallel()
+	s := faulty(t, func(m *fleet.Machine) { m.Faults.BrokenVersion = broken })
+	edit(t, s.Fleet, "nodes/_defaults.yaml", before, broken)
+	s.command(append([]string{"--node", "node-02", "--single-node", "--yes"}, withoutKubernetes...)...).says(t, exitFailed)
+	hint, _, _ := strings.Cut(s.findFailure().Hint, ";")
+	edit(t, s.Fleet, "nodes/_defaults.yaml", broken, before)
+	repeatsHint := func(r result) bool { return strings.Contains(strings.Join(strings.Fields(r.out), " "), hint) }
+	if plan := s.provision("plan"); repeatsHint(plan) {
+		t.Errorf("the plan has the advice from before the revert:\n%s", plan.out)
+	}
+	s.provision("resume").says(t, exitDone)
+	if status := s.provision("status"); repeatsHint(status) {
+		t.Errorf("status has the advice of a rollout that has ended:\n%s", status.out)
+	}
+}
+
+func (s upgradeSite) findFailure() web.Blocker {
+	s.t.Helper()
+	c := shownCondition(s.t, s.Fleet)
+	if len(c.Blockers) == 0 || c.Blockers[0].Code != web.BlockerRolloutFailed {
+		s.t.Fatalf("the condition is %+v", c)
+	}
+	return c.Blockers[0]
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -87,6 +89,26 @@ func withoutHintsOf(all []web.Condition, nodes []heldNode) []heldNode {
 					nodes[i].Hint = ""
 				}
 			}
+		}
+	}
+	return nodes
+}
+
+// withoutEndedHints replaces the advice that a node got when it failed in a rollout that has ended since.
+func withoutEndedHints(now fleetStatus, nodes []heldNode) []heldNode {
+	ended := map[string]bool{}
+	for _, past := range now.history {
+		ended[past.ID] = past.Upgrade && past.Outcome != store.PastRunning
+	}
+	for _, c := range now.conditions {
+		for _, b := range c.Blockers {
+			delete(ended, b.Run)
+		}
+	}
+	nodes = slices.Clone(nodes)
+	for i, n := range nodes {
+		if ended[n.Run] && n.State == string(lifecycle.Failed) && n.Hint != "" {
+			nodes[i].Hint = "its rollout has ended: `provision plan --cluster " + n.Cluster + "` shows what is left to do"
 		}
 	}
 	return nodes

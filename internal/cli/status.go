@@ -144,7 +144,7 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	}
 	if explains {
 		printUnprobed(a.out, nodes)
-		printRemedies(a.out, withoutHintsOf(now.conditions, nodes))
+		printRemedies(a.out, withoutEndedHints(now, withoutHintsOf(now.conditions, nodes)))
 		printVerdicts(a.out, now.verdicts, nodes)
 	}
 	return nil

@@ -228,7 +228,7 @@ func (s *session) confirmPlan(ctx context.Context, plan upgrade.Plan) error {
 		}
 		when := "  later: "
 		if nodes[i].Action == upgrade.ActionResume {
-			when = "  first, because it was interrupted: "
+			when = "  first the rest of its interrupted turn, without the steps that are done: "
 		} else if nodes[i].Batch > 0 {
 			when = fmt.Sprintf("  %d. ", nodes[i].Batch)
 		}

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -29,8 +30,22 @@ func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Conditio
 	all, err := condition.Read(ctx, d, records, names, time.Now())
 	for i := range all {
 		d.dateBlockers(&all[i])
+		err = errors.Join(err, d.adviseWithdrawn(&all[i]))
 	}
 	return all, err
+}
+
+// adviseWithdrawn is for a command that has read the inventory. A serving daemon ends such a rollout by itself.
+func (d *Daemon) adviseWithdrawn(c *web.Condition) error {
+	g := d.newestGeneration()
+	if !d.own || g.Tree == nil || !c.Has(web.BlockerRolloutFailed, web.BlockerRolloutStopped) {
+		return nil
+	}
+	run, err := d.lastRun(c.Cluster)
+	if err == nil && d.isWithdrawnRun(g, run) {
+		condition.AdviseWithdrawn(c, run.ID)
+	}
+	return err
 }
 
 // UnfinishedRotations returns how far the rotations of secrets have come, by the names of the current inventory. It reads no secret.

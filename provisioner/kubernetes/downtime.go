@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 )
@@ -35,8 +36,12 @@ func (u workloadClient) FindDowntime(ctx context.Context, down []string) (worklo
 	byName := func(a, b workload) int {
 		return cmp.Or(cmp.Compare(a.namespace, b.namespace), cmp.Compare(a.name, b.name))
 	}
+	skipped := c.findSkipped(ctx, placements, kinds)
 	for _, w := range slices.SortedFunc(maps.Keys(placements), byName) {
 		p := placements[w]
+		if p.affected && skipped[w] {
+			found.Skipped = append(found.Skipped, w.ref())
+		}
 		losesMajority := p.ready < p.pods && p.ready-1 <= p.pods/2
 		switch {
 		case !p.affected:
@@ -79,6 +84,45 @@ func (c *Cluster) readPlacements(ctx context.Context, down []string) (map[worklo
 		return nil, c.publicFailure(ctx, "list the pods", err)
 	}
 	return placements, nil
+}
+
+// findSkipped lists each kind once, because a request for each workload would slow down the plan of a large cluster.
+func (c *Cluster) findSkipped(ctx context.Context, placements map[workload]placement, kinds resources) map[workload]bool {
+	affected := map[schema.GroupVersionKind]bool{}
+	for w, p := range placements {
+		if p.affected {
+			affected[w.kind] = true
+		}
+	}
+	skipped := map[workload]bool{}
+	for kind := range affected {
+		_ = c.eachOwner(ctx, kind, kinds, func(owner unstructured.Unstructured) { // the plan only loses a note
+			w := workload{kind: kind, namespace: owner.GetNamespace(), name: owner.GetName()}
+			skipped[w] = replicas{owner: owner}.isSkipped()
+		})
+	}
+	return skipped
+}
+
+func (c *Cluster) eachOwner(ctx context.Context, kind schema.GroupVersionKind, kinds resources, visit func(unstructured.Unstructured)) error {
+	resource, _, err := kinds.of(ctx, kind)
+	if err != nil {
+		return err
+	}
+	options := metav1.ListOptions{Limit: pageSize}
+	for {
+		page, err := c.objects.Resource(resource).List(ctx, options)
+		if err != nil {
+			return err
+		}
+		for _, owner := range page.Items {
+			visit(owner)
+		}
+		options.Continue = page.GetContinue()
+		if options.Continue == "" {
+			return nil
+		}
+	}
 }
 
 // setsNodeName asks the owner, because a scheduled pod has a nodeName too.

@@ -98,7 +98,7 @@ const (
 	CodeCordoned         Code = "cordoned-by-others"         // someone else cordoned the node
 	CodeBudget           Code = "disruption-budget"          // a PodDisruptionBudget currently blocks the eviction of some pods; the message names them. Pods that cannot be evicted, such as those without a controller, hold their node
 	CodeServesAPI        Code = "serves-kubernetes-api"      // provision reaches the Kubernetes API at this node
-	CodeDowntime         Code = "downtime"                   // these workloads have one Ready pod, are tied to one node, or are StatefulSets that will lose their majority. In a result, a repair has not brought them back
+	CodeDowntime         Code = "downtime"                   // these workloads have one Ready pod, are tied to one node, are StatefulSets that will lose their majority, or are not awaited. In a result, they have not come back
 	CodeSingleNode       Code = "single-node"                // the node is the only control plane
 	CodeCanaryUnknown    Code = "canary-unknown"             // a canary is not a node of the cluster, or would be skipped
 	CodeCanaryHeld       Code = "canary-held"                // a canary has pods that cannot be evicted

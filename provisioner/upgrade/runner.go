@@ -33,8 +33,8 @@ type Runner struct {
 	orders     rolloutapi.OrderLog
 	restorer   restorer
 
-	// unrecovered has the workloads that repairs have left down. A repair runs alone, so it needs no lock.
-	unrecovered []Finding
+	// unrecovered has the workloads that turns have left down.
+	unrecovered resultNotes
 	// drains is nil outside of Run.
 	drains *drainChecks
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/safety/guard"
@@ -79,9 +80,37 @@ func (n *node) awaitWorkloads(ctx context.Context) error {
 	return guard.WorkloadWait{
 		API: api, Before: *n.record.Workloads, Rebooted: isBack && n.record.Disruption == DisruptionReboot,
 		Timeout: n.r.o.Timeouts.Verify, Poll: n.r.o.Timeouts.Poll, Redact: n.r.redactorFor(ctx, n.record.Host),
-		OthersAway: func() bool { return isBack && n.r.othersUnavailable([]string{n.record.Node}) },
-		Tell:       func(message string) error { return n.enterStep(ctx, step(n.record.Step), message, nil) },
+		OthersAway:  func() bool { return isBack && n.r.othersUnavailable([]string{n.record.Node}) },
+		Tell:        func(message string) error { return n.enterStep(ctx, step(n.record.Step), message, nil) },
+		NoteSkipped: n.noteSkipped,
 	}.Await(ctx)
+}
+
+// noteSkipped keeps the result from looking as if all workloads were back (I21).
+func (n *node) noteSkipped(ref workloads.Ref) {
+	f := Find(CodeDowntime, "", "%s lacked a Ready pod after a node's turn, and was not awaited because of its annotation", ref)
+	f.Hint = "check it; to let it stop rollouts again, run `" + ref.UnskipCommand() + "`"
+	n.r.unrecovered.add(f)
+}
+
+// resultNotes collects findings from turns that run at the same time.
+type resultNotes struct {
+	mu    sync.Mutex
+	found []Finding
+}
+
+func (r *resultNotes) add(f Finding) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Contains(r.found, f) {
+		r.found = append(r.found, f)
+	}
+}
+
+func (r *resultNotes) list() []Finding {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.found)
 }
 
 // requireWorkloads fails a changed node whose workloads do not come back.
@@ -94,7 +123,7 @@ func (n *node) requireWorkloads(ctx context.Context) error {
 	case n.record.Repair && n.onlyRevisitsNodes(ctx):
 		f := Find(CodeDowntime, n.record.Node, "its repair has not brought every workload back: %s", short.Problem)
 		f.Hint = short.Hint
-		n.r.unrecovered = append(n.r.unrecovered, f)
+		n.r.unrecovered.add(f)
 		return n.r.announce(ctx, []Record{n.record}, f.Text)
 	}
 	hint := short.Hint + "; " + remedies[VerdictWorkloads].hint

@@ -142,9 +142,19 @@ func (f Facts) withdrawalHint(cause string) string {
 		return "until its last pass, --revert takes the rotation back instead"
 	}
 	if cause == store.SuspendedByFailure {
-		return "if the change itself is bad, revert or correct it in the inventory"
+		return "if the change itself is bad, revert or correct it in the inventory; once that is done, resume ends this rollout instead"
 	}
 	return "to end it instead, revert the change in the inventory"
+}
+
+// AdviseWithdrawn replaces the advice on a rollout whose change the inventory no longer asks for.
+func AdviseWithdrawn(c *web.Condition, run string) {
+	for i, b := range c.Blockers {
+		isRollout := b.Code == web.BlockerRolloutFailed || b.Code == web.BlockerRolloutStopped
+		if isRollout && b.Run == run && b.Command == rollout.ResumeCommand(c.Cluster) {
+			c.Blockers[i].Hint = "the inventory no longer asks for that change, so resume ends the rollout"
+		}
+	}
 }
 
 func stoppedRollout(f Facts) []web.Blocker {

@@ -55,6 +55,11 @@ func (r Ref) SkipCommand() string {
 	return "kubectl annotate --overwrite " + r.arguments() + " " + SkipAnnotation + "=true"
 }
 
+// UnskipCommand returns the command that removes SkipAnnotation.
+func (r Ref) UnskipCommand() string {
+	return "kubectl annotate " + r.arguments() + " " + SkipAnnotation + "-"
+}
+
 // arguments include the group, because several operators have a kind such as Cluster.
 func (r Ref) arguments() string {
 	resource := strings.ToLower(r.Kind)
@@ -90,9 +95,11 @@ type Count struct {
 type Downtime struct {
 	// Single have one Ready pod, Pinned can only run on one node, and Degraded are StatefulSets that would lose their majority.
 	Single, Pinned, Degraded []Ref
+	// Skipped have the SkipAnnotation, which their owners may have forgotten.
+	Skipped []Ref
 }
 
-// Describe returns at most three sentences, however many workloads there are.
+// Describe returns at most four sentences, however many workloads there are.
 func (d Downtime) Describe() []string {
 	var texts []string
 	describe := func(refs []Ref, what string) {
@@ -103,5 +110,8 @@ func (d Downtime) Describe() []string {
 	describe(d.Pinned, "workloads that are tied to one node are down until it is back")
 	describe(d.Single, "workloads with one Ready pod are down each time it is evicted")
 	describe(d.Degraded, "StatefulSets that already lack a Ready pod will lose their majority")
+	if len(d.Skipped) > 0 {
+		describe(d.Skipped, "these workloads stop no rollout, until a command such as `"+d.Skipped[0].UnskipCommand()+"` removes their annotation")
+	}
 	return texts
 }

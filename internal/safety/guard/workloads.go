@@ -55,6 +55,8 @@ type WorkloadWait struct {
 	OthersAway func() bool
 	Redact     func(string) string
 	Tell       func(message string) error
+	// NoteSkipped gets each workload that still lacks a pod when the wait ends. It may be nil.
+	NoteSkipped func(workloads.Ref)
 }
 
 // WorkloadError means that the workloads of a node did not come back in time.
@@ -135,6 +137,9 @@ func (w WorkloadWait) describe(now workloads.Comparison, err error) string {
 
 func (w WorkloadWait) tellSkipped(skipped []workloads.Ref) error {
 	for _, ref := range skipped {
+		if w.NoteSkipped != nil {
+			w.NoteSkipped(ref)
+		}
 		if err := w.Tell(fmt.Sprintf("not waiting for %s, which lacks a Ready pod and has the annotation %s", ref, workloads.SkipAnnotation)); err != nil {
 			return err
 		}
