@@ -93,7 +93,7 @@ func (n *node) lookInstalled(ctx context.Context) (transition, error) {
 			n.noteSighting(sighting{cause: CauseWrongPKI, hint: certificateHint, what: running.Err.Error()})
 		}
 	}
-	if err := tellSilentInstall(n); err != nil {
+	if err := tellSilentInstall(ctx, n); err != nil {
 		return transition{}, err
 	}
 	if n.IP == "" && time.Since(n.searched) >= searchPolls*n.c.opts.PollInterval {
@@ -110,12 +110,15 @@ func (n *node) lookInstalled(ctx context.Context) (transition, error) {
 }
 
 // tellSilentInstall says once what may keep a node from answering after its config.
-func tellSilentInstall(n *node) error {
+func tellSilentInstall(ctx context.Context, n *node) error {
 	since := n.snapshot().Since
 	if n.toldSilentInstall || time.Since(latest(since, n.lastSighting.at)) < silenceInterval {
 		return nil
 	}
 	n.toldSilentInstall = true
+	if isPoweredOff(ctx, n) {
+		return n.tell("no response, and its BMC reports that it is off: " + advisePowerOn(n.Node, n.run.cut.find(ctx, n.c, n.Cluster)))
+	}
 	deadline := since.Add(n.c.budgets().InstallTimeout).UTC().Format(time.TimeOnly + " MST")
 	return n.tell(fmt.Sprintf("no response for %s: waiting until %s for its POST and its boot from the disk%s", silenceInterval, deadline, describeBootDisks(n.installing)))
 }

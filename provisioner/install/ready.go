@@ -122,6 +122,9 @@ func (n *node) readyFailed(ctx context.Context) (transition, error) {
 		failure.Err = fmt.Errorf("%w; %s", failure.Err, causes)
 	}
 	switch crashes := n.waiting.crashes; {
+	case len(crashes) > 0 && crashes[0].Service == "kubelet": // Talos has no log of it before its image is pulled
+		failure.Hint = "check kubernetesVersion and the kubelet's settings for the error that Talos reports; `talosctl dmesg --nodes " + n.host() +
+			"` has more; after a correction, `provision install --cluster " + n.Cluster + "` continues"
 	case len(crashes) > 0:
 		failure.Hint = fmt.Sprintf("check the machine config for the error that Talos reports; `talosctl logs %s --nodes %s` has the whole log; retry to continue waiting", crashes[0].Service, n.host())
 	case len(n.waiting.failures) > 0:
