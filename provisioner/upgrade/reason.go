@@ -232,7 +232,7 @@ var reasons = map[Code]reason{
 	CodeCordoned:         {ScopeNote, "it stays cordoned, because provision only uncordons what it cordoned itself"},
 	CodeBudget:           {ScopeNote, "nothing, if an operator lifts the budget after the cordon; otherwise the drain waits for upgrade.drainTimeout, and fails; the budget may be protecting data, so wait until its application has recovered or has another replica, or add a check to upgrade.checks"},
 	CodeServesAPI:        {ScopeNote, "to reach Kubernetes during its turn, pass a --kubeconfig with an address that several control planes share"},
-	CodeDowntime:         {ScopeNote, "nothing, if they may be down; otherwise give them another Ready replica on another node first"},
+	CodeDowntime:         {ScopeNote, "nothing, if they may be down; otherwise first give them another Ready replica on another node, or remove the annotation that the note names"},
 	CodeSingleNode:       {ScopeRun, "use --single-node to accept that etcd and the Kubernetes API are unavailable while it reboots"},
 	CodeCanaryUnknown:    {ScopeRun, "with --canary, name nodes of this cluster that are part of the rollout"},
 	CodeCanaryHeld:       {ScopeRun, "delete these pods, or choose another canary"},
