@@ -54,8 +54,8 @@ type wholeUpgrade struct {
 }
 
 // newUpgrade asks the host for an upgrade.
-func (d *Daemon) newUpgrade(ctx context.Context, l *leading, r web.UpgradeRequest, g source.Generation) (wholeUpgrade, error) {
-	u, err := d.host.Upgrade(ctx, r, g, l.controller, d.published)
+func (ro *rolloutRunner) newUpgrade(ctx context.Context, l *leading, r web.UpgradeRequest, g source.Generation) (wholeUpgrade, error) {
+	u, err := ro.host.Upgrade(ctx, r, g, l.controller, ro.events.published)
 	return wholeUpgrade{
 		Upgrade:         u,
 		comparer:        adapt.Or[comparer](u, planComparer{u}),

@@ -4,17 +4,29 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
+// jobRunner admits, starts and stops the jobs of every kind.
+type jobRunner struct {
+	*environment
+	inventory   *inventorySync
+	leadership  *siteLeadership
+	jobs        *jobTable
+	plans       *planCache
+	comparisons *comparisonCache
+	history     *jobHistory
+	leases      *leaseKeeper
+	suspender   *suspender
+}
+
 // submit admits the job that an operator has confirmed. It plans the job again, and starts nothing if another state's daemon
 // manages the cluster, another job conflicts, or the plan has another digest. build gets the context of the job, which
 // outlives the request.
-func (d *Daemon) submit(ctx context.Context, digest string, build func(running context.Context, l *leading) (*job, error)) (_ *job, err error) {
-	l, err := d.leader()
+func (jr *jobRunner) submit(ctx context.Context, digest string, build func(running context.Context, l *leading) (*job, error)) (_ *job, err error) {
+	l, err := jr.leadership.leader()
 	if err != nil {
 		return nil, err
 	}
@@ -33,16 +45,16 @@ func (d *Daemon) submit(ctx context.Context, digest string, build func(running c
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return nil, err
 	}
-	if err := d.refuseManaged(ctx, j.planned); err != nil {
+	if err := jr.leases.refuseManaged(ctx, j.planned); err != nil {
 		return nil, err
 	}
-	if busy := d.findConflict(j); busy != nil {
+	if busy := jr.jobs.findConflict(j); busy != nil {
 		return nil, busy
 	}
 	if j.digest != digest {
 		return nil, cmp.Or(j.changed, errPlanChanged())
 	}
-	return j, d.start(running, l, j)
+	return j, jr.start(running, l, j)
 }
 
 func errPlanChanged() error {
@@ -67,35 +79,16 @@ func busyObstacle(busy *web.Error) web.Obstacle {
 
 // preview plans an operation for an operator. busy is the answer that submit would give because of another job, or nil.
 // A command that is going to submit the job is refused here already if another state manages the cluster.
-func (d *Daemon) preview(ctx context.Context, cluster string, op operation) (busy *web.Error, err error) {
-	d.lookUpControllers(cluster) // beside the plan, so that a cluster that is down costs no time of its own
+func (jr *jobRunner) preview(ctx context.Context, cluster string, op operation) (busy *web.Error, err error) {
+	jr.leases.lookUpControllers(cluster) // beside the plan, so that a cluster that is down costs no time of its own
 	j := &job{op: op}
 	if j.planned, err = op.Plan(ctx); err != nil {
 		return nil, err
 	}
-	if err := d.refuseManaged(ctx, j.planned); err != nil {
+	if err := jr.leases.refuseManaged(ctx, j.planned); err != nil {
 		return nil, err
 	}
-	return d.findConflict(j), nil
-}
-
-func (d *Daemon) findConflict(j *job) *web.Error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.findConflictLocked(j)
-}
-
-// findConflictLocked is the rule for which jobs exclude each other in one process. The claims in the state exclude those of
-// other controllers.
-func (d *Daemon) findConflictLocked(j *job) *web.Error {
-	for _, other := range d.activeJobs(j.past.Cluster) {
-		switch {
-		case j.preempts && other.automatic:
-		case j.preempts, j.sameKind(other), !j.claimsNothing && !other.claimsNothing:
-			return other.busy()
-		}
-	}
-	return nil
+	return jr.jobs.findConflict(j), nil
 }
 
 // busy describes the job to an operator who wants to start another one.
@@ -103,23 +96,18 @@ func (j *job) busy() *web.Error {
 	return web.BusyWith(web.Busy{Run: j.past.ID, Cluster: j.past.Cluster, Nodes: j.nodes, Kind: j.past.What()})
 }
 
-// register looks for a conflict under the lock that adds the job, because two requests may be planned at the same time.
-func (d *Daemon) register(l *leading, j *job) (err error) {
-	if j.after, err = d.opts.Store.LastEvent(); err != nil {
+// register adds a job, unless the leadership has ended or another job conflicts.
+func (jr *jobRunner) register(l *leading, j *job) (err error) {
+	if j.after, err = jr.opts.Store.LastEvent(); err != nil {
 		return err
 	}
 	j.ended = make(chan struct{})
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.leading != l {
-		return refuseLost()
-	}
-	if busy := d.findConflictLocked(j); busy != nil {
-		return busy
-	}
-	// The job changes nodes, so the plans that were shown for the cluster are outdated.
-	d.shown = slices.DeleteFunc(d.shown, func(p shownPlan) bool { return p.plan.Cluster == j.past.Cluster })
-	d.jobs[j.past.ID] = j
-	l.jobs.Add(1)
-	return nil
+	return jr.leadership.whileLeading(l, func() error {
+		if err := jr.jobs.addJob(j); err != nil {
+			return err
+		}
+		jr.plans.forgetCluster(j.past.Cluster) // the job changes nodes, so they are outdated
+		l.jobs.Add(1)
+		return nil
+	})
 }

@@ -64,7 +64,7 @@ func fragmentedSite(t *testing.T, enabled bool, unused int64, opens time.Time) (
 		h.set(func() { h.unused = 0 })
 		return nil
 	})
-	h.opens, d.host, d.settings.AutoUpgrade, d.settings.AutoDefrag = opens, adaptHost(h), false, enabled
+	h.opens, d.host, d.settings.value.AutoUpgrade, d.settings.value.AutoDefrag = opens, adaptHost(h), false, enabled
 	return &site{t, d, h.upgrading, start(t, d, versions("g1", fixed))}, h
 }
 

@@ -26,25 +26,26 @@ const markUnfinished = "unfinished "
 
 // baseline is the name of the mark for the first inventory of this site. If it exists, a node without a
 // mark came later. Each site has its own baseline, because the sites may start at different times.
-func (d *Daemon) baseline() string {
-	if d.opts.Site == "" {
+func (in *installer) baseline() string {
+	if in.opts.Site == "" {
 		return "baseline"
 	}
-	return "baseline of " + d.opts.Site
+	return "baseline of " + in.opts.Site
 }
 
 // autoInstall starts a run for the nodes that a new generation marks install: true, once for each change
 // of a node. It does not install the nodes of the first inventory that the daemon sees. Otherwise the
 // loss of the state would cause it to wipe machines that are off (I6).
-func (d *Daemon) autoInstall(l *leading) {
-	settings, g := d.current()
+func (in *installer) autoInstall(l *leading) {
+	settings := in.settings.get()
+	g := in.inventory.newestGeneration()
 	seen := fmt.Sprint(g.ID, settings.AutoInstall)
 	if l.installsSeen == seen {
 		return
 	}
-	done, err := d.installNew(l, settings, g)
+	done, err := in.installNew(l, settings, g)
 	if err != nil && l.ctx.Err() == nil {
-		d.opts.Log.Error("new nodes with install: true are not installed yet; retrying", "error", err)
+		in.opts.Log.Error("new nodes with install: true are not installed yet; retrying", "error", err)
 	}
 	if done && err == nil {
 		l.installsSeen = seen
@@ -53,21 +54,21 @@ func (d *Daemon) autoInstall(l *leading) {
 
 // installNew starts runs for the new nodes of a generation. It returns false if a node has no mark yet,
 // because it waits for another run of its cluster, or for its images.
-func (d *Daemon) installNew(l *leading, settings Settings, g source.Generation) (done bool, err error) {
-	changes, err := d.findChanges(settings, g)
+func (in *installer) installNew(l *leading, settings Settings, g source.Generation) (done bool, err error) {
+	changes, err := in.findChanges(settings, g)
 	if err == nil {
-		err = d.opts.Store.SaveMachines(changes.machines...)
+		err = in.opts.Store.SaveMachines(changes.machines...)
 	}
 	if err == nil {
-		err = d.opts.Store.SetMarks(changes.marks)
+		err = in.opts.Store.SetMarks(changes.marks)
 	}
 	if err != nil {
 		return false, err
 	}
 	for cluster, nodes := range changes.install {
-		waits, err := d.mustWait(cluster)
+		waits, err := in.mustWait(cluster)
 		if err == nil && !waits {
-			err = d.install(l, settings, g.Tree, cluster, nodes)
+			err = in.install(l, settings, g.Tree, cluster, nodes)
 		}
 		if err != nil {
 			return false, err
@@ -83,29 +84,29 @@ type changes struct {
 	install  map[string][]inventory.Node // the nodes to install, by cluster. Their run stores their marks.
 }
 
-func (d *Daemon) findChanges(settings Settings, g source.Generation) (changes, error) {
+func (in *installer) findChanges(settings Settings, g source.Generation) (changes, error) {
 	found := changes{marks: map[string]string{}, install: map[string][]inventory.Node{}}
-	marks, err := d.opts.Store.Marks()
+	marks, err := in.opts.Store.Marks()
 	if err != nil {
 		return found, err
 	}
-	if err := d.endRemovals(g); err != nil {
+	if err := endRemovals(in.opts.Store, g); err != nil {
 		return found, err
 	}
-	known, err := machines.Load(d.opts.Store)
+	known, err := machines.Load(in.opts.Store)
 	if err != nil {
 		return found, err
 	}
-	_, begun := marks[d.baseline()]
+	_, begun := marks[in.baseline()]
 	if !begun {
-		found.marks[d.baseline()] = g.ID
+		found.marks[in.baseline()] = g.ID
 	}
 	for i, m := range known.FindAll(g.Tree.Nodes) {
 		n := g.Tree.Nodes[i]
-		if d.opts.Site != "" && n.Labels[install.SiteLabel] != d.opts.Site {
+		if in.opts.Site != "" && n.Labels[install.SiteLabel] != in.opts.Site {
 			continue
 		}
-		if err := m.RenameHold(d.opts.Store); err != nil {
+		if err := m.RenameHold(in.opts.Store); err != nil {
 			return found, err
 		}
 		if m.New && len(m.Maybe) == 0 {
@@ -114,7 +115,7 @@ func (d *Daemon) findChanges(settings Settings, g source.Generation) (changes, e
 		before, marked := previousMark(marks, m, n)
 		switch mark := markOf(n); {
 		case marked && before == mark && marks[markName(m)] == mark, before == markUnfinished+mark:
-		case begun && settings.AutoInstall && n.Install && before != mark && d.shouldInstall(m, before, marked):
+		case begun && settings.AutoInstall && n.Install && before != mark && in.shouldInstall(m, before, marked):
 			found.install[n.Cluster] = append(found.install[n.Cluster], n)
 		default:
 			found.marks[markName(m)] = mark
@@ -134,16 +135,16 @@ func markName(m machines.Found) string {
 
 // mustWait reports whether the cluster is suspended, or another job comes first. A person may have stopped
 // it, or a command may have left it unfinished. Then a person must continue it.
-func (d *Daemon) mustWait(cluster string) (bool, error) {
-	if d.isBusy(cluster) || d.pauses(cluster) {
+func (in *installer) mustWait(cluster string) (bool, error) {
+	if in.jobs.isBusy(cluster) || in.backoffs.pauses(cluster) {
 		return true, nil
 	}
-	if err := d.refuseSuspended(cluster); errors.Is(err, errSuspended) {
+	if err := in.suspender.refuseSuspended(cluster); errors.Is(err, errSuspended) {
 		return true, nil
 	} else if err != nil {
 		return true, err
 	}
-	_, unfinished, err := d.opts.Store.UnfinishedRun(cluster, d.opts.Site)
+	_, unfinished, err := in.opts.Store.UnfinishedRun(cluster, in.opts.Site)
 	return unfinished, err
 }
 
@@ -161,26 +162,26 @@ func previousMark(marks map[string]string, m machines.Found, n inventory.Node) (
 // shouldInstall decides whether to install a node with install: true without a request. The machine must
 // be new, or the inventory did not want it installed before. It may also have failed before it got a
 // machine config, or have lacked a value, if its entry in the inventory has changed since.
-func (d *Daemon) shouldInstall(m machines.Found, before string, marked bool) bool {
+func (in *installer) shouldInstall(m machines.Found, before string, marked bool) bool {
 	if !marked || before == markOff {
 		return true
 	}
 	if strings.HasPrefix(before, markUnfinished) {
 		return m.Installed() == ""
 	}
-	record, found, err := d.opts.Store.Node(m.Cluster, m.Node)
+	record, found, err := in.opts.Store.Node(m.Cluster, m.Node)
 	return err == nil && found && install.State(record.State) == install.Failed && m.Installed() == ""
 }
 
 // install starts a run that no person requested.
-func (d *Daemon) install(l *leading, settings Settings, tree *inventory.Tree, cluster string, nodes []inventory.Node) error {
+func (in *installer) install(l *leading, settings Settings, tree *inventory.Tree, cluster string, nodes []inventory.Node) error {
 	plan, err := l.controller.Plan(l.ctx, install.Request{
 		Cluster: cluster, Selected: nodes, MaxFailures: settings.MaxFailures, Daemon: true, Automatic: true, InstallPoweredOn: settings.InstallPoweredOn,
 	})
 	if err != nil {
 		return err
 	}
-	known, err := machines.Load(d.opts.Store)
+	known, err := machines.Load(in.opts.Store)
 	if err != nil {
 		return err
 	}
@@ -200,11 +201,11 @@ func (d *Daemon) install(l *leading, settings Settings, tree *inventory.Tree, cl
 		marks[markName(found[n.ID()])] = mark
 		names = append(names, n.Name)
 	}
-	j, err := d.launch(l, plan, "a change of the inventory", true, marks)
+	j, err := in.launch(l, plan, "a change of the inventory", true, marks)
 	if err != nil {
 		return fmt.Errorf("start a run of %v in cluster %s: %w", names, cluster, err)
 	}
-	d.opts.Log.Info("installing nodes that the inventory has marked install: true", "run", j.past.ID, "cluster", cluster, "nodes", names)
+	in.opts.Log.Info("installing nodes that the inventory has marked install: true", "run", j.past.ID, "cluster", cluster, "nodes", names)
 	return nil
 }
 

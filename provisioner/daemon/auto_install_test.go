@@ -85,7 +85,7 @@ func TestARunIsStoppedBeforeItsImagesAreThere(t *testing.T) {
 	// The next look must not start the run again.
 	d.Apply(generation("3", node("a", true), node("b", false)))
 	until(t, "another look", func() bool { return marks(t, host.state)["demo/b"] == markOff })
-	if n := host.prepared.Load(); n != 1 || d.hasRun("demo") {
+	if n := host.prepared.Load(); n != 1 || hasActive[*installOp](d.jobs, "demo") {
 		t.Errorf("after the stop images were asked for %d times", n)
 	}
 	if _, found, err := host.state.Node("demo", "a"); found || err != nil {
@@ -113,7 +113,7 @@ func TestI6EachSiteHasItsOwnFirstStart(t *testing.T) {
 	d := newDaemon(t, south)
 	start(t, d, generation("1", at("n1", "north", true), at("s1", "south", true), at("s2", "south", false)))
 	until(t, "the first look of the south", func() bool { return marks(t, state)["demo/s2"] == markOff })
-	if south.prepared.Load() != 0 || d.hasRun("demo") {
+	if south.prepared.Load() != 0 || hasActive[*installOp](d.jobs, "demo") {
 		t.Error("the first start of the south began a run")
 	}
 	d.Apply(generation("2", at("n1", "north", true), at("s1", "south", true), at("s2", "south", true)))
@@ -162,7 +162,7 @@ func TestI2OnlyAFailedNodeWithoutAConfigIsTriedAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := d.shouldInstall(m, test.before, test.before != ""); got != test.wants {
+		if got := d.installer.shouldInstall(m, test.before, test.before != ""); got != test.wants {
 			t.Errorf("%s: wants %t, want %t", test.name, got, test.wants)
 		}
 	}
@@ -183,13 +183,13 @@ func TestANodeOfACommitWaitsForARunThatSomebodyStopped(t *testing.T) {
 	d := newDaemon(t, host)
 	start(t, d, generation("1", node("a", false), node("b", true)))
 	noted(t, d)
-	l, err := d.leader()
+	l, err := d.leadership.leader()
 	if err != nil {
 		t.Fatal(err)
 	}
 	d.Apply(generation("2", node("a", true), node("b", true)))
-	settings, g := d.current()
-	done, err := d.installNew(l, settings, g)
+	settings, g := d.settings.get(), inUse(d)
+	done, err := d.installer.installNew(l, settings, g)
 	if err != nil || done || host.prepared.Load() != 0 {
 		t.Errorf("done %v, error %v, %d runs were prepared; want it to wait", done, err, host.prepared.Load())
 	}

@@ -40,9 +40,9 @@ func (s *backupSchedules) of(name string) *backup.Schedule { return s.current()[
 
 // scheduleBackups runs a schedule for each cluster of the site until the leadership ends. A suspension does not stop it,
 // because a snapshot changes no node.
-func (d *Daemon) scheduleBackups(l *leading) error {
-	config := d.host.BackupConfig()
-	if d.own || !config.Enabled() {
+func (bk *backupKeeper) scheduleBackups(l *leading) error {
+	config := bk.host.BackupConfig()
+	if bk.own || !config.Enabled() {
 		return nil
 	}
 	var running sync.WaitGroup
@@ -56,9 +56,9 @@ func (d *Daemon) scheduleBackups(l *leading) error {
 	var identified *inventory.Tree
 	var ids map[string]string
 	for {
-		if g := d.newestGeneration(); g.Tree != identified {
-			if now, err := d.identifyOwnClusters(g); err != nil {
-				d.opts.Log.Warn("the backup schedules cannot follow the inventory; retrying", "error", err)
+		if g := bk.inventory.newestGeneration(); g.Tree != identified {
+			if now, err := bk.identifyOwnClusters(g); err != nil {
+				bk.opts.Log.Warn("the backup schedules cannot follow the inventory; retrying", "error", err)
 			} else {
 				identified, ids = g.Tree, now
 			}
@@ -72,7 +72,7 @@ func (d *Daemon) scheduleBackups(l *leading) error {
 		next := map[string]*backup.Schedule{}
 		for name, id := range ids {
 			if _, runs := byName[name]; !runs {
-				schedule := d.newSchedule(name, config.Interval, slots)
+				schedule := bk.newSchedule(name, config.Interval, slots)
 				ctx, stop := context.WithCancel(l.ctx)
 				byName[name] = started{id, schedule, stop}
 				running.Go(func() { schedule.Run(ctx) })
@@ -89,11 +89,11 @@ func (d *Daemon) scheduleBackups(l *leading) error {
 }
 
 // identifyOwnClusters returns the IDs of the site's clusters by their names.
-func (d *Daemon) identifyOwnClusters(g source.Generation) (map[string]string, error) {
+func (bk *backupKeeper) identifyOwnClusters(g source.Generation) (map[string]string, error) {
 	defer g.Pin()()
 	ids := map[string]string{}
-	for _, name := range d.ownClusters(g.Tree) {
-		c, err := d.registry(g).Identify(name)
+	for _, name := range bk.ownClusters(g.Tree) {
+		c, err := bk.registry(g).Identify(name)
 		if err != nil {
 			return nil, fmt.Errorf("identify the cluster %s: %w", name, err)
 		}
@@ -102,43 +102,43 @@ func (d *Daemon) identifyOwnClusters(g source.Generation) (map[string]string, er
 	return ids, nil
 }
 
-func (d *Daemon) newSchedule(name string, interval time.Duration, slots *semaphore.Weighted) *backup.Schedule {
+func (bk *backupKeeper) newSchedule(name string, interval time.Duration, slots *semaphore.Weighted) *backup.Schedule {
 	return &backup.Schedule{
 		Interval: interval,
 		Newest: func(ctx context.Context) (time.Time, error) {
-			newest, err := withBackups(ctx, d, name, (*cluster.Backups).Newest)
+			newest, err := withBackups(ctx, bk, name, (*cluster.Backups).Newest)
 			if err != nil || !newest.IsZero() || interval > 0 {
 				return newest, err
 			}
 			// No own snapshot will follow by itself, so the metrics keep the one that a restore would use.
-			unknown, err := d.Snapshots(ctx, name)
+			unknown, err := withBackups(ctx, bk, name, (*cluster.Backups).List)
 			if i := slices.IndexFunc(unknown, func(s web.Snapshot) bool { return s.Encrypted }); i >= 0 {
 				newest = unknown[i].Taken
 			}
 			return newest, err
 		},
 		Scheduled: func(ctx context.Context) (time.Time, error) {
-			return withBackups(ctx, d, name, (*cluster.Backups).NewestScheduled)
+			return withBackups(ctx, bk, name, (*cluster.Backups).NewestScheduled)
 		},
 		Take: func(ctx context.Context) (time.Time, error) {
 			if err := slots.Acquire(ctx, 1); err != nil {
 				return time.Time{}, err
 			}
 			defer slots.Release(1)
-			installing := d.hasRun(name)
-			taken, err := d.TakeSnapshot(ctx, name)
-			if err != nil && (installing || d.hasRun(name)) { // a new cluster has no etcd until its run has ended
+			installing := hasActive[*installOp](bk.jobs, name)
+			taken, err := bk.takeSnapshot(ctx, name, (*cluster.Backups).Take)
+			if err != nil && (installing || hasActive[*installOp](bk.jobs, name)) { // a new cluster has no etcd until its run has ended
 				err = installingError{err}
 			}
 			return taken.Taken, err
 		},
 		Changed: func(err error) {
 			if err == nil {
-				d.announce(name, "", lifecycle.BackupRecovered, "etcd backups have recovered", nil)
+				bk.events.announce(name, "", lifecycle.BackupRecovered, "etcd backups have recovered", nil)
 				return
 			}
-			d.opts.Log.Error("the etcd backup failed; retrying", "cluster", name, "error", err)
-			d.announce(name, "", lifecycle.BackupFailed, "the etcd backup failed; retrying", err)
+			bk.opts.Log.Error("the etcd backup failed; retrying", "cluster", name, "error", err)
+			bk.events.announce(name, "", lifecycle.BackupFailed, "the etcd backup failed; retrying", err)
 		},
 	}
 }
@@ -150,11 +150,11 @@ func (installingError) Is(target error) bool { return target == backup.ErrNoClus
 
 // BackupStatuses implements web.BackupKeeper.
 func (d *Daemon) BackupStatuses(context.Context) ([]web.BackupStatus, error) {
-	return d.backupStatuses(), nil
+	return d.backups.backupStatuses(), nil
 }
 
-func (d *Daemon) backupStatuses() (all []web.BackupStatus) {
-	l, err := d.leader()
+func (bk *backupKeeper) backupStatuses() (all []web.BackupStatus) {
+	l, err := bk.leadership.leader()
 	if err != nil {
 		return nil
 	}

@@ -27,10 +27,19 @@ type fileVerifier interface {
 	VerifySnapshotFile(ctx context.Context, name string, g source.Generation, r web.VerifyRequest) (web.VerifiedSnapshot, error)
 }
 
+// backupKeeper takes the etcd snapshots, on request and on a schedule.
+type backupKeeper struct {
+	*environment
+	inventory  *inventorySync
+	leadership *siteLeadership
+	jobs       *jobTable
+	events     *eventLog
+}
+
 // withBackups calls use with the backups of a cluster of the newest inventory.
-func withBackups[T any](ctx context.Context, d *Daemon, name string, use func(*cluster.Backups, context.Context) (T, error)) (none T, _ error) {
-	return withCluster(ctx, d, name, func(ctx context.Context, g source.Generation) (T, error) {
-		backups, err := d.host.Backups(ctx, name, g)
+func withBackups[T any](ctx context.Context, bk *backupKeeper, name string, use func(*cluster.Backups, context.Context) (T, error)) (none T, _ error) {
+	return withCluster(ctx, bk, name, func(ctx context.Context, g source.Generation) (T, error) {
+		backups, err := bk.host.Backups(ctx, name, g)
 		if err != nil {
 			return none, err
 		}
@@ -39,8 +48,8 @@ func withBackups[T any](ctx context.Context, d *Daemon, name string, use func(*c
 }
 
 // withCluster calls use with the newest inventory, if that has the cluster.
-func withCluster[T any](ctx context.Context, d *Daemon, name string, use func(context.Context, source.Generation) (T, error)) (none T, _ error) {
-	g := d.newestGeneration()
+func withCluster[T any](ctx context.Context, bk *backupKeeper, name string, use func(context.Context, source.Generation) (T, error)) (none T, _ error) {
+	g := bk.inventory.newestGeneration()
 	if g.Tree == nil || !slices.ContainsFunc(g.Tree.Nodes, func(n inventory.Node) bool { return n.Cluster == name }) {
 		return none, web.NotFound("the inventory has no cluster %s", name)
 	}
@@ -56,42 +65,42 @@ func withCluster[T any](ctx context.Context, d *Daemon, name string, use func(co
 
 // Snapshots implements web.BackupKeeper.
 func (d *Daemon) Snapshots(ctx context.Context, name string) ([]web.Snapshot, error) {
-	return withBackups(ctx, d, name, (*cluster.Backups).List)
+	return withBackups(ctx, d.backups, name, (*cluster.Backups).List)
 }
 
 // VerifySnapshot implements web.BackupKeeper.
 func (d *Daemon) VerifySnapshot(ctx context.Context, name string, r web.VerifyRequest) (web.VerifiedSnapshot, error) {
 	if d.host.files != nil && filepath.IsAbs(r.Name) {
-		return withCluster(ctx, d, name, func(ctx context.Context, g source.Generation) (web.VerifiedSnapshot, error) {
+		return withCluster(ctx, d.backups, name, func(ctx context.Context, g source.Generation) (web.VerifiedSnapshot, error) {
 			return d.host.files.VerifySnapshotFile(ctx, name, g, r)
 		})
 	}
-	return withBackups(ctx, d, name, func(b *cluster.Backups, ctx context.Context) (web.VerifiedSnapshot, error) { return b.Verify(ctx, r) })
+	return withBackups(ctx, d.backups, name, func(b *cluster.Backups, ctx context.Context) (web.VerifiedSnapshot, error) { return b.Verify(ctx, r) })
 }
 
 // TakeSnapshot implements web.BackupKeeper.
 func (d *Daemon) TakeSnapshot(ctx context.Context, name string) (web.TakenSnapshot, error) {
-	return d.takeSnapshot(ctx, name, (*cluster.Backups).Take)
+	return d.backups.takeSnapshot(ctx, name, (*cluster.Backups).Take)
 }
 
 // TakeSnapshotWithoutQuorum implements web.SurvivorSaver.
 func (d *Daemon) TakeSnapshotWithoutQuorum(ctx context.Context, name string) (web.TakenSnapshot, error) {
-	return d.takeSnapshot(ctx, name, (*cluster.Backups).TakeWithoutQuorum)
+	return d.backups.takeSnapshot(ctx, name, (*cluster.Backups).TakeWithoutQuorum)
 }
 
-func (d *Daemon) takeSnapshot(ctx context.Context, name string, take func(*cluster.Backups, context.Context) (web.TakenSnapshot, error)) (web.TakenSnapshot, error) {
-	l, err := d.leader()
+func (bk *backupKeeper) takeSnapshot(ctx context.Context, name string, take func(*cluster.Backups, context.Context) (web.TakenSnapshot, error)) (web.TakenSnapshot, error) {
+	l, err := bk.leadership.leader()
 	if err != nil {
 		return web.TakenSnapshot{}, err
 	}
 	schedule := l.backups.of(name) // another cluster may have the name when the snapshot is stored
-	taken, err := withBackups(ctx, d, name, take)
-	if err != nil || d.own { // a command opens the state only to read
+	taken, err := withBackups(ctx, bk, name, take)
+	if err != nil || bk.own { // a command opens the state only to read
 		return taken, err
 	}
-	d.announce(name, "", lifecycle.BackupTaken, fmt.Sprintf("the etcd snapshot is in %s (%s)", taken.Location, humanize.IBytes(uint64(max(taken.Size, 0)))), nil)
+	bk.events.announce(name, "", lifecycle.BackupTaken, fmt.Sprintf("the etcd snapshot is in %s (%s)", taken.Location, humanize.IBytes(uint64(max(taken.Size, 0)))), nil)
 	for _, warning := range taken.Warnings {
-		d.announce(name, "", lifecycle.BackupWarning, warning, nil)
+		bk.events.announce(name, "", lifecycle.BackupWarning, warning, nil)
 	}
 	if schedule != nil {
 		schedule.Succeeded(taken.Taken)

@@ -9,10 +9,10 @@ import (
 
 func TestOnlyTheOneCommitAfterASyncedOneIsBlamed(t *testing.T) {
 	t.Parallel()
-	d := watching(t)
-	d.noteSync(web.Comparison{Cluster: "demo"}, source.Generation{Commit: &source.Commit{Hash: "a"}})
+	cache := newComparisonCache()
+	cache.keepComparison(web.Comparison{Cluster: "demo"}, nil, source.Generation{Commit: &source.Commit{Hash: "a"}})
 	for parent, want := range map[string]string{"a": "a..c", "b": ""} {
-		if got := d.findCause("demo", source.Generation{Commit: &source.Commit{Hash: "c", Parent: parent}}); got != want {
+		if got := cache.findCause("demo", source.Generation{Commit: &source.Commit{Hash: "c", Parent: parent}}); got != want {
 			t.Errorf("after %s: the cause is %q, want %q", parent, got, want)
 		}
 	}

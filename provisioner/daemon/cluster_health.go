@@ -9,14 +9,14 @@ import (
 
 // ClusterHealths implements web.ClusterHealthReader.
 func (d *Daemon) ClusterHealths(_ context.Context, cluster string) ([]web.ClusterHealth, error) {
-	settings, _ := d.current()
-	l, _ := d.leader()
+	settings := d.settings.get()
+	l, _ := d.leadership.leader()
 	all := []web.ClusterHealth{}
 	last, _ := lastSweep(l, settings)
 	if last == nil || len(last.clusters) == 0 {
 		return all, nil
 	}
-	busy, err := d.busyClusters(cluster)
+	busy, err := d.prober.busyClusters(cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -36,12 +36,12 @@ func (d *Daemon) ClusterHealths(_ context.Context, cluster string) ([]web.Cluste
 }
 
 // busyClusters returns the clusters in which a job is changing a node.
-func (d *Daemon) busyClusters(cluster string) (map[string]bool, error) {
-	records, err := d.opts.Store.Status(cluster)
+func (pr *prober) busyClusters(cluster string) (map[string]bool, error) {
+	records, err := pr.opts.Store.Status(cluster)
 	if err != nil {
 		return nil, err
 	}
-	working, err := d.working(records)
+	working, err := pr.working(records)
 	busy := map[string]bool{}
 	for id := range working {
 		name, _, _ := strings.Cut(id, "/")

@@ -15,12 +15,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-func outdate(d *Daemon) { d.leading.swept.Load().at = time.Now().Add(-91 * time.Second) }
+func outdate(d *Daemon) { d.leadership.leading.swept.Load().at = time.Now().Add(-91 * time.Second) }
 
 func TestOnlyACurrentVerdictOnAClusterIsShown(t *testing.T) {
 	t.Parallel()
 	work := func(d *Daemon) {
-		d.jobs["j"] = &job{op: &rolloutOp{}, planned: planned{nodes: []string{"n1"}, past: store.Past{Cluster: "demo"}}}
+		d.jobs.byID["j"] = &job{op: &rolloutOp{}, planned: planned{nodes: []string{"n1"}, past: store.Past{ID: "j", Cluster: "demo"}}}
 	}
 	for name, c := range map[string]struct {
 		change        func(*Daemon)
@@ -30,11 +30,11 @@ func TestOnlyACurrentVerdictOnAClusterIsShown(t *testing.T) {
 		"selected":             {func(*Daemon) {}, "demo", "Healthy with 2 sizes"},
 		"another is selected":  {func(*Daemon) {}, "lab", ""},
 		"no sweep for a while": {outdate, "", "Unknown with 0 sizes"},
-		"on standby":           {func(d *Daemon) { d.leading = nil }, "", ""},
-		"leading again":        {func(d *Daemon) { d.leading = &leading{} }, "", ""},
-		"probes disabled":      {func(d *Daemon) { d.settings.ProbeInterval = 0 }, "", ""},
+		"on standby":           {func(d *Daemon) { d.leadership.leading = nil }, "", ""},
+		"leading again":        {func(d *Daemon) { d.leadership.leading = &leading{} }, "", ""},
+		"probes disabled":      {func(d *Daemon) { d.settings.value.ProbeInterval = 0 }, "", ""},
 		"a job has begun":      {work, "", "Progressing with 2 sizes"},
-		"a job hides no fault": {func(d *Daemon) { work(d); d.leading.swept.Load().clusters[0].Status = web.ClusterUnhealthy }, "", "Unhealthy with 2 sizes"},
+		"a job hides no fault": {func(d *Daemon) { work(d); d.leadership.leading.swept.Load().clusters[0].Status = web.ClusterUnhealthy }, "", "Unhealthy with 2 sizes"},
 	} {
 		d := watching(t)
 		c.change(d)

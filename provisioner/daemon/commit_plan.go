@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -26,14 +27,12 @@ var _ inspector = (*source.Source)(nil)
 
 // PlanCommit says what the head of a branch of the daemon's remote would change in a cluster. It stores nothing.
 func (d *Daemon) PlanCommit(ctx context.Context, cluster, commit string) (plan web.CommitPlan, err error) {
-	d.mu.Lock()
-	settings := d.settings
-	src := d.remote
-	d.mu.Unlock()
+	settings := d.settings.get()
+	src := adapt.Or[inspector](d.inventory.currentSource(), nil)
 	if !settings.PlanCommits || d.host.commits == nil {
 		return plan, web.Invalid(errors.New("this daemon does not plan unmerged commits"), "set serve.git.planCommits in its settings, and restart it")
 	}
-	if _, err := d.leader(); err != nil {
+	if _, err := d.leadership.leader(); err != nil {
 		return plan, err
 	}
 	if src == nil {
@@ -42,7 +41,7 @@ func (d *Daemon) PlanCommit(ctx context.Context, cluster, commit string) (plan w
 	ctx, cancel := context.WithTimeout(ctx, commitPlanTimeout)
 	defer cancel()
 	err = src.Inspect(ctx, commit, func(p source.Proposal) (err error) {
-		_, g := d.current()
+		g := d.inventory.newestGeneration()
 		defer g.Pin()()
 		d.opts.Log.InfoContext(ctx, "planning an unmerged commit", "cluster", cluster, "commit", p.Hash)
 		plan, err = d.host.commits.PlanCommit(ctx, cluster, g, p)

@@ -27,19 +27,19 @@ type unmanagedFinder interface {
 }
 
 // difference returns the plan that shows whether a request has work to do.
-func (d *Daemon) difference(ctx context.Context, g source.Generation, r web.UpgradeRequest) (upgrade.Plan, error) {
-	return d.differenceThen(ctx, g, r, func(context.Context, unmanagedFinder) {})
+func (rc *reconciler) difference(ctx context.Context, g source.Generation, r web.UpgradeRequest) (upgrade.Plan, error) {
+	return rc.differenceThen(ctx, g, r, func(context.Context, unmanagedFinder) {})
 }
 
 // differenceThen is difference, and calls then if the plan has running nodes.
-func (d *Daemon) differenceThen(ctx context.Context, g source.Generation, r web.UpgradeRequest, then func(context.Context, unmanagedFinder)) (upgrade.Plan, error) {
-	l, err := d.leader()
+func (rc *reconciler) differenceThen(ctx context.Context, g source.Generation, r web.UpgradeRequest, then func(context.Context, unmanagedFinder)) (upgrade.Plan, error) {
+	l, err := rc.leadership.leader()
 	if err != nil {
 		return upgrade.Plan{}, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	u, err := d.newUpgrade(ctx, l, r, g)
+	u, err := rc.rollouts.newUpgrade(ctx, l, r, g)
 	if err != nil {
 		return upgrade.Plan{}, err
 	}
@@ -52,14 +52,14 @@ func (d *Daemon) differenceThen(ctx context.Context, g source.Generation, r web.
 
 // Compare implements web.Comparer.
 func (d *Daemon) Compare(ctx context.Context, name string) (web.Comparison, error) {
-	if _, err := d.leader(); err != nil {
+	if _, err := d.leadership.leader(); err != nil {
 		return web.Comparison{}, err
 	}
-	_, g := d.current()
+	g := d.inventory.newestGeneration()
 	if !slices.ContainsFunc(g.Tree.Nodes, func(n inventory.Node) bool { return n.Cluster == name }) {
 		return web.Comparison{}, web.NotFound("the inventory has no cluster %s", name)
 	}
-	c, _ := d.differences(ctx, g, name)
+	c, _ := d.reconciler.differences(ctx, g, name)
 	return c, ctx.Err()
 }
 
@@ -72,10 +72,10 @@ type candidate struct {
 
 // differences makes the plans that people are shown, and from which the daemon chooses its next rollout.
 // All are of one generation, because a commit between two of them could change which one goes first.
-func (d *Daemon) differences(ctx context.Context, g source.Generation, name string) (web.Comparison, []candidate) {
+func (rc *reconciler) differences(ctx context.Context, g source.Generation, name string) (web.Comparison, []candidate) {
 	defer g.Pin()()
 	c := web.Comparison{Cluster: name, Time: time.Now().UTC(), Rollouts: []web.Rollout{}}
-	settings, _ := d.current()
+	settings := rc.settings.get()
 	requests := cluster.Requests(g.Tree, name)
 	candidates := make([]candidate, 0, len(requests))
 	var once sync.Once // all requests observe the whole cluster
@@ -88,10 +88,10 @@ func (d *Daemon) differences(ctx context.Context, g source.Generation, name stri
 		})
 	}
 	for _, r := range requests {
-		plan, err := d.differenceThen(ctx, g, r, findUnmanaged)
+		plan, err := rc.differenceThen(ctx, g, r, findUnmanaged)
 		candidates = append(candidates, candidate{r, plan, err})
 	}
-	candidates = installKeysFirst(d.allowRevert(ctx, g, candidates))
+	candidates = installKeysFirst(rc.allowRevert(ctx, g, candidates))
 	changes := make([]stopped, 0, len(candidates))
 	for _, one := range candidates {
 		plan, err := one.plan, one.err
@@ -102,17 +102,14 @@ func (d *Daemon) differences(ctx context.Context, g source.Generation, name stri
 			unknown = []string{err.Error()}
 		case len(plan.Differing()) > 0:
 			r := cluster.Summary(plan)
-			r.Selection, r.Automatic = one.request.Nodes, !d.own && settings.starts(r)
+			r.Selection, r.Automatic = one.request.Nodes, !rc.own && settings.starts(r)
 			c.Rollouts, changes = append(c.Rollouts, r), append(changes, stoppedPlan(plan))
 		}
 		c.Unknown = append(c.Unknown, slices.DeleteFunc(unknown, func(u string) bool { return slices.Contains(c.Unknown, u) })...)
 	}
 	c.Running = runningNodes(candidates)
 	if ctx.Err() == nil {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.comparisons[name], d.differing[name] = c, changes
-		d.noteSync(c, g)
+		rc.comparisons.keepComparison(c, changes, g)
 	}
 	return c, candidates
 }
@@ -146,16 +143,14 @@ func runningNodes(candidates []candidate) []web.RunningNode {
 
 // Comparisons returns the newest comparison of each cluster of the inventory.
 func (d *Daemon) Comparisons(context.Context) ([]web.Comparison, error) {
-	_, g := d.current()
+	g := d.inventory.newestGeneration()
 	if g.Tree == nil {
 		return nil, nil
 	}
-	own := d.ownClusters(g.Tree)
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	newest := d.comparisons.listComparisons()
 	var all []web.Comparison
-	for _, name := range own {
-		if c, found := d.comparisons[name]; found {
+	for _, name := range d.ownClusters(g.Tree) {
+		if c, found := newest[name]; found {
 			all = append(all, c)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/condition"
@@ -17,32 +18,35 @@ import (
 // Conditions implements web.ConditionReader.
 func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Condition, error) {
 	var names []string
-	switch g := d.newestGeneration(); {
+	switch g := d.inventory.newestGeneration(); {
 	case cluster != "":
 		names = []string{cluster}
 	case g.Tree != nil:
 		names = g.Tree.Clusters()
 	}
-	records, err := d.registry(d.newestGeneration()).All()
+	records, err := d.registry(d.inventory.newestGeneration()).All()
 	if err != nil {
 		return nil, err
 	}
 	all, err := condition.Read(ctx, d, records, names, time.Now())
 	for i := range all {
-		d.dateBlockers(&all[i])
-		err = errors.Join(err, d.adviseWithdrawn(&all[i]))
+		if d.own { // it has only just begun to look, so it cannot date a blocker
+			err = errors.Join(err, d.adviseWithdrawn(&all[i]))
+		} else {
+			d.blockers.dateBlockers(&all[i])
+		}
 	}
 	return all, err
 }
 
 // adviseWithdrawn is for a command that has read the inventory. A serving daemon ends such a rollout by itself.
 func (d *Daemon) adviseWithdrawn(c *web.Condition) error {
-	g := d.newestGeneration()
-	if !d.own || g.Tree == nil || !c.Has(web.BlockerRolloutFailed, web.BlockerRolloutStopped) {
+	g := d.inventory.newestGeneration()
+	if g.Tree == nil || !c.Has(web.BlockerRolloutFailed, web.BlockerRolloutStopped) {
 		return nil
 	}
-	run, err := d.lastRun(c.Cluster)
-	if err == nil && d.isWithdrawnRun(g, run) {
+	run, err := lastRun(d.opts.Store, c.Cluster)
+	if err == nil && d.suspender.isWithdrawnRun(g, run) {
 		condition.AdviseWithdrawn(c, run.ID)
 	}
 	return err
@@ -50,7 +54,7 @@ func (d *Daemon) adviseWithdrawn(c *web.Condition) error {
 
 // UnfinishedRotations returns how far the rotations of secrets have come, by the names of the current inventory. It reads no secret.
 func (d *Daemon) UnfinishedRotations(context.Context) (map[string]*record.Rotation, error) {
-	records, err := d.registry(d.newestGeneration()).All()
+	records, err := d.registry(d.inventory.newestGeneration()).All()
 	unfinished := map[string]*record.Rotation{}
 	for name, c := range records {
 		if c.Rotation != nil {
@@ -60,14 +64,24 @@ func (d *Daemon) UnfinishedRotations(context.Context) (map[string]*record.Rotati
 	return unfinished, err
 }
 
+// blockerDates has when each blocker without a time of its own was first seen.
+type blockerDates struct {
+	mu           sync.Mutex
+	blockedSince map[string]map[string]time.Time // by cluster and code
+}
+
+func newBlockerDates() *blockerDates {
+	return &blockerDates{blockedSince: map[string]map[string]time.Time{}}
+}
+
 // dateBlockers gives a blocker that has no time of its own the time at which this daemon first saw it.
-func (d *Daemon) dateBlockers(c *web.Condition) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	known, seen := d.blockedSince[c.Cluster], map[string]time.Time{}
+func (bd *blockerDates) dateBlockers(c *web.Condition) {
+	bd.mu.Lock()
+	defer bd.mu.Unlock()
+	known, seen := bd.blockedSince[c.Cluster], map[string]time.Time{}
 	for i, b := range c.Blockers {
 		key := b.Code + " " + b.Reason
-		if !b.Since.IsZero() || d.own {
+		if !b.Since.IsZero() {
 			continue
 		}
 		if seen[key] = known[key]; seen[key].IsZero() {
@@ -79,9 +93,9 @@ func (d *Daemon) dateBlockers(c *web.Condition) {
 	}
 	switch {
 	case len(seen) > 0:
-		d.blockedSince[c.Cluster] = seen
+		bd.blockedSince[c.Cluster] = seen
 	case c.Status != web.ConditionUnknown: // a comparison is under way, and may find the same
-		delete(d.blockedSince, c.Cluster)
+		delete(bd.blockedSince, c.Cluster)
 	}
 }
 

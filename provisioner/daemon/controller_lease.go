@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -23,23 +25,34 @@ type leaseHost interface {
 // parallelRenewals keeps clusters that are down from delaying the others.
 const parallelRenewals = 16
 
+// leaseKeeper renews the controller Leases of a serving daemon, and reads them for the daemon of a command.
+type leaseKeeper struct {
+	*environment
+	inventory  *inventorySync
+	leadership *siteLeadership
+
+	mu sync.Mutex
+	// lookups has the Leases by cluster. It is nil unless this is the daemon of a command that must respect them.
+	lookups map[string]*leaseLookup
+}
+
 // renewControllerLeases records in each cluster with a node of the site that this state manages it, until the leadership ends.
 // The Leases are never released, so that they also protect the clusters during a restart.
-func (d *Daemon) renewControllerLeases(l *leading) error {
-	if d.host.leases == nil || d.own {
+func (lk *leaseKeeper) renewControllerLeases(l *leading) error {
+	if lk.host.leases == nil || lk.own {
 		return nil
 	}
 	renewers := map[string]*leaseRenewer{}
 	for {
-		g := d.newestGeneration()
+		g := lk.inventory.newestGeneration()
 		next := map[string]*leaseRenewer{}
 		for _, n := range g.Tree.Nodes {
-			if !d.ofAnotherSite(n) && next[n.Cluster] == nil {
-				next[n.Cluster] = cmp.Or(renewers[n.Cluster], &leaseRenewer{d: d, host: d.host.leases, cluster: n.Cluster})
+			if !lk.ofAnotherSite(n) && next[n.Cluster] == nil {
+				next[n.Cluster] = cmp.Or(renewers[n.Cluster], &leaseRenewer{inventory: lk.inventory, log: lk.opts.Log, host: lk.host.leases, cluster: n.Cluster})
 			}
 		}
 		renewers = next
-		if lease, err := d.controllerLease(); err == nil { // the state reports its own failures
+		if lease, err := lk.controllerLease(); err == nil { // the state reports its own failures
 			var group errgroup.Group
 			group.SetLimit(parallelRenewals)
 			for _, r := range renewers {
@@ -53,20 +66,21 @@ func (d *Daemon) renewControllerLeases(l *leading) error {
 	}
 }
 
-func (d *Daemon) controllerLease() (kubernetes.ControllerLease, error) {
+func (lk *leaseKeeper) controllerLease() (kubernetes.ControllerLease, error) {
 	var contact kubernetes.Contact
-	if d.opts.Contact != nil {
-		contact = d.opts.Contact()
+	if lk.opts.Contact != nil {
+		contact = lk.opts.Contact()
 	}
-	state, err := d.opts.Store.ID()
-	return kubernetes.ControllerLease{State: state, Site: d.opts.Site, Contact: contact, Expires: time.Now().Add(controllers.LeaseDuration)}, err
+	state, err := lk.opts.Store.ID()
+	return kubernetes.ControllerLease{State: state, Site: lk.opts.Site, Contact: contact, Expires: time.Now().Add(controllers.LeaseDuration)}, err
 }
 
 // leaseRenewer renews the Lease in one cluster.
 type leaseRenewer struct {
-	d       *Daemon
-	host    leaseHost
-	cluster string
+	inventory *inventorySync
+	log       *slog.Logger
+	host      leaseHost
+	cluster   string
 
 	// api is kept between renewals, so that they ask no node. In another generation, the name may mean another cluster.
 	api        controllers.API
@@ -84,7 +98,7 @@ func (r *leaseRenewer) renewAndLog(ctx context.Context, own kubernetes.Controlle
 		all, err = r.renew(ctx, own)
 		return err
 	})
-	log := r.d.opts.Log.With("cluster", r.cluster)
+	log := r.log.With("cluster", r.cluster)
 	if err != nil && !r.failing && !errors.Is(ctx.Err(), context.Canceled) {
 		log.Info("the controller Lease cannot be renewed; retrying", "error", err)
 	}
@@ -105,7 +119,7 @@ func (r *leaseRenewer) renewAndLog(ctx context.Context, own kubernetes.Controlle
 func (r *leaseRenewer) renew(ctx context.Context, own kubernetes.ControllerLease) (_ []kubernetes.ControllerLease, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if g := r.d.pinned(ctx); r.api == nil || r.generation != g.ID {
+	if g := r.inventory.pinned(ctx); r.api == nil || r.generation != g.ID {
 		if r.api, err = r.host.ControllerLeases(ctx, r.cluster, g); err != nil {
 			return nil, err
 		}

@@ -14,13 +14,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/pace"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -66,6 +64,24 @@ func (s Settings) starts(r web.Rollout) bool {
 	return s.allows(web.UpgradeRequest{Config: rollout.Of(r.Kind).Configures})
 }
 
+// liveSettings has the Settings that are in use.
+type liveSettings struct {
+	mu    sync.Mutex
+	value Settings
+}
+
+func (s *liveSettings) get() Settings {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.value
+}
+
+func (s *liveSettings) set(value Settings) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.value = value
+}
+
 // Options describe a Daemon. Store and Host are required.
 type Options struct {
 	Store *store.Store
@@ -101,47 +117,26 @@ const (
 
 // Daemon is one controller process. It is safe for concurrent use.
 type Daemon struct {
-	opts Options
-	host wholeHost
-	src  Source
-	// remote is src if that can fetch unmerged commits, and otherwise nil.
-	remote inspector
-	own    bool // it belongs to a single command: see Own
-	// onlyPlans means that it belongs to a command that starts nothing.
-	onlyPlans bool
-
-	mu         sync.Mutex
-	settings   Settings
-	generation source.Generation
-	leading    *leading // nil on standby
-	standby    string   // tells people why the daemon does not lead
-
-	jobs        map[string]*job // by ID: the active ones, and the newest ended one of each cluster and kind
-	requested   map[string]*requestedUpgrade
-	comparisons map[string]web.Comparison // the newest of each cluster
-	differing   map[string][]stopped      // what the rollouts of that comparison would change
-	changes     map[string]int            // counts for each cluster what makes a new comparison with the inventory due
-	reloads     int                       // counts the calls of Reload
-
-	// lookups has the controller Leases by cluster. It is nil unless this is the daemon of a command that must respect them.
-	lookups map[string]*leaseLookup
-
-	// cleaning keeps `provision resume` and the daemon from cleaning up after a rollout at the same time.
-	cleaning      chan struct{}
-	syncedCommits map[string]string // by cluster
-	// latestReplaced is the latest time of a commit that was in use before the current one.
-	latestReplaced time.Time
-	// blockedSince has when each blocker without a time of its own was first seen, by cluster and code.
-	blockedSince map[string]map[string]time.Time
-
-	shown    []shownPlan
-	planning map[*install.Looking]string // the clusters of the plans that are being made
-	pace     pace.Learner
-	backoffs backoffs
-	stored   chan struct{} // closed and replaced when an event was stored
-
-	settled  chan struct{} // closed when the daemon leads, or is known to stand by, for the first time
-	settling sync.Once
+	*environment
+	settings    *liveSettings
+	inventory   *inventorySync
+	leadership  *siteLeadership
+	jobs        *jobTable
+	plans       *planCache
+	comparisons *comparisonCache
+	events      *eventLog
+	queue       *rolloutQueue
+	history     *jobHistory
+	leases      *leaseKeeper
+	suspender   *suspender
+	runner      *jobRunner
+	installer   *installer
+	rollouts    *rolloutRunner
+	manual      *manualJobs
+	reconciler  *reconciler
+	prober      *prober
+	backups     *backupKeeper
+	blockers    *blockerDates
 }
 
 // New makes a daemon. It does nothing yet.
@@ -155,29 +150,19 @@ func New(o Options) (*Daemon, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Daemon{
-		opts: o, host: adaptHost(o.Host), settings: o.Settings, standby: "has just been started",
-		jobs: map[string]*job{}, requested: map[string]*requestedUpgrade{},
-		planning: map[*install.Looking]string{}, backoffs: backoffs{}, changes: map[string]int{}, comparisons: map[string]web.Comparison{},
-		differing: map[string][]stopped{}, cleaning: make(chan struct{}, 1), blockedSince: map[string]map[string]time.Time{},
-		syncedCommits: map[string]string{},
-		stored:        make(chan struct{}), settled: make(chan struct{}),
-	}, nil
+	return assembleDaemon(&environment{opts: o, host: adaptHost(o.Host)}), nil
 }
 
 // Run works until ctx ends. It leaves runs so that they can be continued. OnGeneration and OnRefusal of
 // the source must be Apply and Refuse of this daemon. Run fails if the source has no good generation at
 // first.
 func (d *Daemon) Run(ctx context.Context, src Source) error {
-	d.loadRequested() // a person who watches an upgrade during a restart sees that it continues
+	d.queue.loadRequested() // a person who watches an upgrade during a restart sees that it continues
 	first, err := src.Load(ctx)
 	if err != nil {
 		return fmt.Errorf("load the inventory from %s: %w", src.Name(), err)
 	}
-	d.mu.Lock()
-	d.src, d.generation = src, first
-	d.remote = adapt.Or[inspector](src, nil)
-	d.mu.Unlock()
+	d.inventory.useSource(src, first)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return src.Run(ctx) })
 	group.Go(func() error { return d.campaign(ctx) })
@@ -200,15 +185,9 @@ func (d *Daemon) pruneEvents(ctx context.Context) error {
 
 // Apply uses a new generation of the inventory. Active runs keep the nodes of their plans.
 func (d *Daemon) Apply(g source.Generation) {
-	d.mu.Lock()
-	if replaced := committed(d.generation); replaced.After(d.latestReplaced) {
-		d.latestReplaced = replaced
-	}
-	d.generation = g
-	d.shown = nil // the plans were made from the previous generation
-	l := d.leading
-	d.mu.Unlock()
-	if l != nil {
+	d.inventory.useGeneration(g)
+	d.plans.forgetAll() // they were made from the previous generation
+	if l, _ := d.leadership.current(); l != nil {
 		d.follow(l, g)
 	}
 }
@@ -219,7 +198,7 @@ func (d *Daemon) follow(l *leading, g source.Generation) {
 	if err := l.services.Follow(g); err != nil {
 		d.opts.Log.Error("the boot services still use the previous inventory", "generation", g.ID, "error", err)
 	}
-	d.retryUpgrades()
+	d.queue.retryUpgrades()
 	l.wake()
 }
 
@@ -227,7 +206,7 @@ func (d *Daemon) follow(l *leading, g source.Generation) {
 func (d *Daemon) renewInventory(l *leading) {
 	l.renewing.Lock()
 	defer l.renewing.Unlock()
-	l.controller.SetInventory(d.host.Inventory(d.newestGeneration()))
+	l.controller.SetInventory(d.host.Inventory(d.inventory.newestGeneration()))
 }
 
 // Refuse does nothing, because the source has logged why it refused the generation.
@@ -235,25 +214,10 @@ func (d *Daemon) Refuse(source.Refusal) {}
 
 // Set changes the settings. The limits of power and the budgets apply to active runs as well.
 func (d *Daemon) Set(s Settings) {
-	d.mu.Lock()
-	d.settings = s
-	l := d.leading
-	d.mu.Unlock()
-	if l != nil {
+	d.settings.set(s)
+	if l, _ := d.leadership.current(); l != nil {
 		l.controller.SetLimits(s.Power, s.Budgets)
-		d.retryUpgrades()
+		d.queue.retryUpgrades()
 		l.wake()
 	}
-}
-
-// current returns the settings and the inventory that are in use.
-func (d *Daemon) current() (Settings, source.Generation) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.settings, d.generation
-}
-
-func (d *Daemon) newestGeneration() source.Generation {
-	_, g := d.current()
-	return g
 }

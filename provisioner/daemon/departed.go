@@ -9,10 +9,10 @@ import (
 )
 
 // endDeparted returns the unfinished runs of this site that are left, and that nothing works on.
-func (d *Daemon) endDeparted(l *leading) []store.Run {
+func (in *installer) endDeparted(l *leading) []store.Run {
 	idle, err := l.controller.EndDeparted()
 	if err != nil {
-		d.opts.Log.Warn("unfinished runs could not be read or compared with the inventory", "error", err)
+		in.opts.Log.Warn("unfinished runs could not be read or compared with the inventory", "error", err)
 	}
 	return idle
 }
@@ -21,8 +21,8 @@ func (d *Daemon) endDeparted(l *leading) []store.Run {
 // because a command that only reads cannot do that.
 func (o *Own) Nodes(ctx context.Context, cluster string) ([]store.Node, error) {
 	nodes, err := o.Daemon.Nodes(ctx, cluster)
-	_, g := o.current()
-	if _, notLeading := o.leader(); err != nil || g.Tree == nil || notLeading == nil {
+	g := o.inventory.newestGeneration()
+	if _, notLeading := o.leadership.leader(); err != nil || g.Tree == nil || notLeading == nil {
 		return nodes, err
 	}
 	runs, err := o.opts.Store.Runs()

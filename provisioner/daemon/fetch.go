@@ -21,7 +21,7 @@ const (
 
 // FetchInventory reads the inventory now, and describes the one in use afterwards. Unlike Reload, it makes no work due by itself.
 func (d *Daemon) FetchInventory(ctx context.Context) (web.InventoryInfo, error) {
-	if err := d.fetch(ctx); err != nil {
+	if err := d.inventory.fetch(ctx); err != nil {
 		return web.InventoryInfo{}, err
 	}
 	info, err := d.Inventory(ctx)
@@ -32,10 +32,8 @@ func (d *Daemon) FetchInventory(ctx context.Context) (web.InventoryInfo, error) 
 }
 
 // fetch returns when the source has seen everything that was pushed before the call, or is unreachable (I26).
-func (d *Daemon) fetch(ctx context.Context) error {
-	d.mu.Lock()
-	src := d.src
-	d.mu.Unlock()
+func (inv *inventorySync) fetch(ctx context.Context) error {
+	src := inv.currentSource()
 	if src == nil {
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -13,7 +12,7 @@ import (
 
 // Fleet returns the nodes of the current inventory. An empty cluster means all clusters.
 func (d *Daemon) Fleet(_ context.Context, cluster string) ([]web.InventoryNode, error) {
-	_, g := d.current()
+	g := d.inventory.newestGeneration()
 	nodes := []web.InventoryNode{}
 	if g.Tree == nil {
 		return nodes, nil
@@ -34,17 +33,6 @@ func inventoryNode(n inventory.Node) web.InventoryNode {
 	}
 }
 
-// findNode finds a node in the current inventory.
-func (d *Daemon) findNode(cluster, node string) (inventory.Node, error) {
-	_, g := d.current()
-	if g.Tree != nil {
-		if i := slices.IndexFunc(g.Tree.Nodes, func(n inventory.Node) bool { return n.Cluster == cluster && n.Name == node }); i >= 0 {
-			return g.Tree.Nodes[i], nil
-		}
-	}
-	return inventory.Node{}, web.NotFound("the inventory has no node %s in cluster %s", node, cluster)
-}
-
 // Detail returns everything that is known about a node.
 func (d *Daemon) Detail(ctx context.Context, cluster, node string) (web.NodeDetail, error) {
 	detail, err := web.DetailOf(d.opts.Store, cluster, node)
@@ -52,17 +40,17 @@ func (d *Daemon) Detail(ctx context.Context, cluster, node string) (web.NodeDeta
 		return detail, err
 	}
 	if detail.Record != nil {
-		records, err := d.addUsual([]store.Node{*detail.Record})
+		records, err := d.events.addUsual([]store.Node{*detail.Record})
 		if err != nil {
 			return detail, err
 		}
 		detail.Record = &records[0]
 	}
-	if n, errFind := d.findNode(cluster, node); errFind == nil {
+	if n, errFind := d.inventory.findNode(cluster, node); errFind == nil {
 		found := inventoryNode(n)
 		detail.Inventory, err = &found, nil
 	}
-	if l, errLead := d.leader(); errLead == nil && err == nil {
+	if l, errLead := d.leadership.leader(); errLead == nil && err == nil {
 		detail.Conflict = l.controller.Conflict(cluster + "/" + node)
 	}
 	if err != nil {
@@ -83,7 +71,7 @@ func (d *Daemon) Detail(ctx context.Context, cluster, node string) (web.NodeDeta
 // Collisions returns the values that several nodes report. On standby it returns none.
 func (d *Daemon) Collisions(context.Context) ([]web.Collision, error) {
 	all := []web.Collision{}
-	if l, err := d.leader(); err == nil {
+	if l, err := d.leadership.leader(); err == nil {
 		for _, c := range l.controller.Collisions() {
 			all = append(all, web.Collision{Key: c.Key, Value: c.Value, Nodes: c.Names, Frozen: c.Frozen})
 		}
@@ -93,9 +81,8 @@ func (d *Daemon) Collisions(context.Context) ([]web.Collision, error) {
 
 // Inventory describes the current generation, and the newest one if it was refused.
 func (d *Daemon) Inventory(context.Context) (web.InventoryInfo, error) {
-	d.mu.Lock()
-	g, src := d.generation, d.src
-	d.mu.Unlock()
+	src := d.inventory.currentSource()
+	g := d.inventory.newestGeneration()
 	if src == nil || g.Tree == nil {
 		return web.InventoryInfo{}, web.NotFound("no inventory has been loaded yet")
 	}
@@ -121,28 +108,14 @@ func (d *Daemon) Inventory(context.Context) (web.InventoryInfo, error) {
 	return info, nil
 }
 
-func (d *Daemon) countReloads() int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.reloads
-}
-
 // Reload looks for a new inventory at once.
 func (d *Daemon) Reload(context.Context) error {
-	d.mu.Lock()
-	src, l := d.src, d.leading
-	d.reloads++
-	if d.generation.Tree != nil && d.generation.Commit == nil { // its ID leaves out the patches, so the last comparison may be outdated
-		d.generation.Loaded = time.Now().UTC()
-	}
-	for name := range d.comparisons { // a patch beside the inventory's folder may have changed
-		d.changes[name]++
-	}
-	d.mu.Unlock()
-	if l != nil { // a command may print other credentials by now, which makes no new generation
+	d.inventory.noteReload()
+	d.comparisons.compareAllSoon()                // a patch beside the inventory's folder may have changed
+	if l, _ := d.leadership.current(); l != nil { // a command may print other credentials by now, which makes no new generation
 		d.renewInventory(l)
 	}
-	if src != nil {
+	if src := d.inventory.currentSource(); src != nil {
 		src.Reload()
 	}
 	return nil

@@ -16,7 +16,7 @@ func TestANodeIsShownByAllWhoSawIt(t *testing.T) {
 	t.Parallel()
 	h := &fakeHost{state: openState(t)}
 	d := newDaemon(t, h)
-	d.settings.AutoInstall = false
+	d.settings.value.AutoInstall = false
 	first, second := node("node-01", true), node("node-02", true)
 	first.Cluster, second.Cluster = "demo", "demo"
 	first.BoardSerial, second.BoardSerial = "B1", "B1"

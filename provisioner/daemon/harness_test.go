@@ -155,7 +155,7 @@ func start(t *testing.T, d *Daemon, g source.Generation) (stop func()) {
 	})
 	t.Cleanup(stop)
 	until(t, "the daemon to lead", func() bool {
-		_, err := d.leader()
+		_, err := d.leadership.leader()
 		return err == nil
 	})
 	return stop
@@ -199,11 +199,10 @@ func marks(t *testing.T, state *store.Store) map[string]string {
 // noted waits until the daemon has seen its first inventory.
 func noted(t *testing.T, d *Daemon) {
 	t.Helper()
-	until(t, "the first look", func() bool { return marks(t, d.opts.Store)[d.baseline()] != "" })
+	until(t, "the first look", func() bool { return marks(t, d.opts.Store)[d.installer.baseline()] != "" })
 }
 
 // inUse returns the current generation of a daemon.
 func inUse(d *Daemon) source.Generation {
-	_, g := d.current()
-	return g
+	return d.inventory.newestGeneration()
 }

@@ -17,7 +17,7 @@ import (
 // of ctx if that ends first.
 func (d *Daemon) Settled(ctx context.Context) error {
 	select {
-	case <-d.settled:
+	case <-d.leadership.settled:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -34,6 +34,8 @@ func (d *Daemon) Lives(ctx context.Context) bool {
 	answered := make(chan struct{})
 	go func() {
 		d.Standing()
+		d.queue.blockedUpgrades()
+		d.comparisons.countAllChanges()
 		close(answered)
 	}()
 	select {
@@ -46,19 +48,21 @@ func (d *Daemon) Lives(ctx context.Context) bool {
 
 // Standing returns one line about what the daemon does.
 func (d *Daemon) Standing() string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.leading == nil {
-		return d.standby
+	l, standby := d.leadership.current()
+	if l == nil {
+		return standby
 	}
-	return fmt.Sprintf("leads site %q with %s, and has %s", d.opts.Site, english.Plural(len(d.generation.Tree.Nodes), "node", ""), english.Plural(len(activeJobsOf[*installOp](d)), "active run", ""))
+	nodes := english.Plural(len(d.inventory.newestGeneration().Tree.Nodes), "node", "")
+	runs := english.Plural(len(activeJobsOf[*installOp](d.jobs)), "active run", "")
+	return fmt.Sprintf("leads site %q with %s, and has %s", d.opts.Site, nodes, runs)
 }
 
 // Health says what works and what does not.
 func (d *Daemon) Health(context.Context) []web.Check {
-	d.mu.Lock()
-	leads, standby, src, tree := d.leading != nil, d.standby, d.src, d.generation.Tree
-	d.mu.Unlock()
+	l, standby := d.leadership.current()
+	leads := l != nil
+	src := d.inventory.currentSource()
+	tree := d.inventory.newestGeneration().Tree
 	site := web.Check{Name: "site", OK: leads, What: "leads the site and serves machines"}
 	if !leads {
 		site.What = standby
@@ -80,7 +84,7 @@ func (d *Daemon) Health(context.Context) []web.Check {
 		inventory.What = "the latest inventory was refused, the last good one stays in use: " + refusal.Error()
 	}
 	checks := []web.Check{site, state, inventory}
-	blocked := d.blockedUpgrades()
+	blocked := d.queue.blockedUpgrades()
 	for _, name := range slices.Sorted(maps.Keys(blocked)) {
 		checks = append(checks, web.Check{Name: "upgrade of " + name, OK: true, Warns: true, What: "the rollout of " + name + " is waiting for " + blocked[name]})
 	}

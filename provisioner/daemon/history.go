@@ -4,54 +4,76 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// keepPast stores the state of a run or an upgrade in the history of its cluster. An error is only
-// logged, because the history is for people, and must not delay a machine.
-func (d *Daemon) keepPast(p store.Past) {
-	if err := d.opts.Store.SavePast(p); err != nil {
-		d.opts.Log.Warn("a run could not be updated in the cluster history", "run", p.ID, "cluster", p.Cluster, "error", err)
-	}
+// jobHistory keeps the jobs of each cluster for people to read.
+type jobHistory struct {
+	*environment
+	jobs *jobTable
 }
 
-// commitInUse returns the commit of the current inventory, or the zero value.
-func (d *Daemon) commitInUse(cluster string) store.PastCommit {
-	d.mu.Lock()
-	g, src := d.generation, d.src
-	d.mu.Unlock()
-	switch {
-	case g.Commit != nil:
-		return store.PastCommit{Hash: g.Commit.Hash, Author: g.Commit.Author, Subject: g.Commit.Subject}
-	case d.opts.CheckedOut == nil, src != nil && src.Status().Refusal != nil: // the folder no longer has what is in use
-		return store.PastCommit{}
+// keepPast stores the state of a run or an upgrade in the history of its cluster. An error is only
+// logged, because the history is for people, and must not delay a machine.
+func (jh *jobHistory) keepPast(p store.Past) {
+	if err := jh.opts.Store.SavePast(p); err != nil {
+		jh.opts.Log.Warn("a run could not be updated in the cluster history", "run", p.ID, "cluster", p.Cluster, "error", err)
 	}
-	return d.opts.CheckedOut(g, cluster)
 }
 
 // History returns the runs and upgrades of a cluster, with the newest first. An empty cluster means all
 // clusters.
 func (d *Daemon) History(_ context.Context, cluster string) ([]store.Past, error) {
-	history, err := d.opts.Store.History(cluster)
-	if err != nil || !d.own {
+	return d.history.listHistory(cluster)
+}
+
+func (jh *jobHistory) listHistory(cluster string) ([]store.Past, error) {
+	history, err := jh.opts.Store.History(cluster)
+	if err != nil || !jh.own {
 		return history, err
 	}
-	return history, d.markKilledNodeJobs(history)
+	return history, jh.markKilledNodeJobs(history)
+}
+
+// listJobs joins the history with the jobs of this process.
+func (jh *jobHistory) listJobs(cluster string) ([]web.Job, error) {
+	active := map[string]store.Past{}
+	for _, j := range activeJobsOf[operation](jh.jobs) {
+		if !j.refused && (cluster == "" || j.past.Cluster == cluster) {
+			active[j.past.ID] = j.past
+		}
+	}
+	history, err := jh.listHistory(cluster)
+	if err != nil {
+		return nil, err
+	}
+	jobs := make([]web.Job, 0, len(history)+len(active))
+	for _, past := range history {
+		_, isActive := active[past.ID]
+		jobs = append(jobs, web.Job{Past: past, Active: isActive && past.Outcome == store.PastRunning})
+		delete(active, past.ID)
+	}
+	for _, past := range active { // it must be possible to stop a job whose history could not be written
+		jobs = append(jobs, web.Job{Past: past, Active: true})
+	}
+	slices.SortStableFunc(jobs, func(a, b web.Job) int { return b.Started.Compare(a.Started) })
+	return jobs, nil
 }
 
 const processExited = "the process that ran it has exited"
 
 // markKilledNodeJobs shows a removal or a wipe as stopped if nobody works on its cluster. A command that only reads
 // cannot settle the history, and nothing else records that such a job is unfinished.
-func (d *Daemon) markKilledNodeJobs(history []store.Past) error {
+func (jh *jobHistory) markKilledNodeJobs(history []store.Past) error {
 	for i, p := range history {
-		if p.Outcome != store.PastRunning || !rollout.Of(p.Kind).OneNode || d.hasRunJob(p.ID) {
+		if p.Outcome != store.PastRunning || !rollout.Of(p.Kind).OneNode || jh.jobs.findJob(p.ID) != nil {
 			continue
 		}
-		holders, err := d.opts.Store.Holders()
+		holders, err := jh.opts.Store.Holders()
 		if err != nil {
 			return err
 		}
@@ -60,12 +82,6 @@ func (d *Daemon) markKilledNodeJobs(history []store.Past) error {
 		}
 	}
 	return nil
-}
-
-func (d *Daemon) hasRunJob(id string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.jobs[id] != nil
 }
 
 // settleHistory corrects the history when the daemon begins to lead and has continued the interrupted
@@ -92,11 +108,11 @@ func (d *Daemon) settleHistory(ctx context.Context) {
 			now.Outcome, now.Error = store.PastStopped, processExited
 		}
 		now.Target = p.Target
-		d.keepPast(now)
+		d.history.keepPast(now)
 	}
 	for _, p := range newest {
 		if p.ID != "" { // a requested upgrade has no ID before it begins
-			d.keepPast(p)
+			d.history.keepPast(p)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func TestTheHistorySurvivesTheDaemon(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	until(t, "its end", func() bool { return !d.hasRun("demo") })
+	until(t, "its end", func() bool { return !hasActive[*installOp](d.jobs, "demo") })
 	stop()
 	past, err := newDaemon(t, host).History(t.Context(), "demo")
 	if err != nil || len(past) != 1 || past[0].Finished.Before(past[0].Started) || !past[0].Started.Equal(begun.Started) {

@@ -3,12 +3,10 @@ package daemon
 import (
 	"context"
 	"errors"
-	"maps"
 	"reflect"
 	"time"
 
 	"github.com/talos-provision/provision/internal/util/fault"
-	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -28,13 +26,13 @@ type resumable interface {
 	// recordStop stores that an operator has stopped it.
 	recordStop() error
 	// summarize adds its result to its entry in the history. It returns false if it has only been interrupted, and goes on here
-	// or on another controller. The caller holds Daemon.mu.
+	// or on another controller.
 	summarize(past *store.Past, interrupted bool) (final bool)
 }
 
 // planned is what the daemon needs to know about the plan of any operation.
 type planned struct {
-	// past has its ID, cluster, kind, target and caller, and in the end its outcome.
+	// past has its ID, cluster, kind, target and caller.
 	past   store.Past
 	digest string
 	// changed is the answer to a request with another digest. It may be nil.
@@ -65,15 +63,16 @@ type job struct {
 	begun, concluded func()
 
 	// The following fields are valid when ended is closed.
-	outcome string
-	err     error
+	finished time.Time
+	outcome  string
+	err      error
 }
 
 // start is the only way in which a planned job begins. ctx must end with the lead of the site, and not with the request for the
 // job. start calls j.cancel when the job has ended or cannot begin.
-func (d *Daemon) start(ctx context.Context, l *leading, j *job) error {
-	j.past.Site, j.past.Started, j.past.Outcome = d.opts.Site, time.Now(), store.PastRunning
-	if err := d.register(l, j); err != nil {
+func (jr *jobRunner) start(ctx context.Context, l *leading, j *job) error {
+	j.past.Site, j.past.Started, j.past.Outcome = jr.opts.Site, time.Now(), store.PastRunning
+	if err := jr.register(l, j); err != nil {
 		j.cancel()
 		return err
 	}
@@ -82,13 +81,13 @@ func (d *Daemon) start(ctx context.Context, l *leading, j *job) error {
 	}
 	if !j.refused {
 		first := j.past
-		first.Commit, first.After = d.commitInUse(first.Cluster), j.after
-		d.keepPast(first)
+		first.Commit, first.After = jr.inventory.commitInUse(first.Cluster), j.after
+		jr.history.keepPast(first)
 	}
 	go func() {
 		defer l.jobs.Done()
 		defer j.cancel()
-		d.conclude(ctx, j, surviving(func() error { return d.carryOut(ctx, j) }))
+		jr.conclude(ctx, j, surviving(func() error { return jr.carryOut(ctx, j) }))
 		if j.concluded != nil {
 			j.concluded()
 		}
@@ -97,9 +96,9 @@ func (d *Daemon) start(ctx context.Context, l *leading, j *job) error {
 }
 
 // carryOut does the work of a job that is registered. A suspension from before is found here, and a later one finds the job (I19).
-func (d *Daemon) carryOut(ctx context.Context, j *job) error {
+func (jr *jobRunner) carryOut(ctx context.Context, j *job) error {
 	if j.automatic {
-		if err := d.refuseSuspended(j.past.Cluster); err != nil {
+		if err := jr.suspender.refuseSuspended(j.past.Cluster); err != nil {
 			j.cancel()
 			return err
 		}
@@ -107,31 +106,28 @@ func (d *Daemon) carryOut(ctx context.Context, j *job) error {
 	return j.op.Run(ctx)
 }
 
-// conclude stores how a job has ended. It replaces the ended job of its kind, for which a client may have waited until now.
-func (d *Daemon) conclude(ctx context.Context, j *job, err error) {
+// conclude stores how a job has ended.
+func (jr *jobRunner) conclude(ctx context.Context, j *job, err error) {
 	defer close(j.ended)
 	// The suspension after a failure also cancels the automatic job that has failed.
 	past, cause, interrupted := j.past, err, err != nil && ctx.Err() != nil && !errors.Is(err, upgrade.ErrFailed)
 	if interrupted {
 		cause = errors.Join(ctx.Err(), err) // the error of a gRPC call does not wrap that of its context
 	}
-	d.mu.Lock()
 	final := true
 	if r, ok := j.op.(resumable); ok {
 		final = r.summarize(&past, interrupted)
 	}
 	past.Finished = time.Now()
 	past, j.outcome = withOutcome(past, cause)
-	j.past.Finished, j.err = past.Finished, err
-	maps.DeleteFunc(d.jobs, func(_ string, o *job) bool {
-		return o.sameKind(j) && o.past.Cluster == past.Cluster && (o == j) != final
-	})
+	j.finished = past.Finished
+	j.err = err
 	if !is[*rolloutOp](j) { // dropRequested counts a rollout
-		d.changes[past.Cluster]++
+		jr.comparisons.compareSoon(past.Cluster)
 	}
-	d.mu.Unlock()
+	jr.jobs.retireJob(j, final)
 	if final && !j.refused {
-		d.keepPast(past)
+		jr.history.keepPast(past)
 	}
 }
 
@@ -167,13 +163,6 @@ func (j *job) interrupt(ctx context.Context) error {
 func surviving(work func() error) (err error) {
 	defer fault.Recover(&err)
 	return work()
-}
-
-// pinned returns the current generation. Its files stay until ctx ends, whatever is committed meanwhile.
-func (d *Daemon) pinned(ctx context.Context) source.Generation {
-	_, g := d.current()
-	context.AfterFunc(ctx, g.Pin())
-	return g
 }
 
 // outcomes says how a job with an error has ended, for the API and for the history. The first match counts. Every other

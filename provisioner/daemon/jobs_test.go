@@ -26,7 +26,7 @@ func (defragOp) Run(ctx context.Context) error { return untilStopped(ctx) }
 
 func (s *site) defragment() {
 	s.t.Helper()
-	_, err := s.submit(s.t.Context(), "confirmed", func(context.Context, *leading) (*job, error) { return &job{op: defragOp{}}, nil })
+	_, err := s.runner.submit(s.t.Context(), "confirmed", func(context.Context, *leading) (*job, error) { return &job{op: defragOp{}}, nil })
 	must(s.t, err)
 }
 

@@ -11,11 +11,11 @@ import (
 
 // KernelLog reads the newest lines of the kernel log from a node.
 func (d *Daemon) KernelLog(ctx context.Context, cluster, node string) ([]string, error) {
-	l, err := d.leader()
+	l, err := d.leadership.leader()
 	if err != nil {
 		return nil, err
 	}
-	n, err := d.findNode(cluster, node)
+	n, err := d.inventory.findNode(cluster, node)
 	if err != nil {
 		return nil, err
 	}

@@ -33,9 +33,9 @@ func TestAConfigChangeIsNeverAnnouncedAsAnUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, openState(t), versions("g1", good, good), done)
 		request := web.UpgradeRequest{Cluster: "demo", Config: true}
-		s.wait(&requestedUpgrade{Request: request, Run: "C1"}, nil, time.Now())
+		s.queue.wait(&requestedUpgrade{Request: request, Run: "C1"}, nil, time.Now())
 		for _, err := range []error{nil, upgrade.ErrFailed, upgrade.ErrWithdrawn} {
-			s.announceEnd(request, upgrade.Result{Run: "C1", Software: "config"}, err)
+			s.reconciler.announceEnd(request, upgrade.Result{Run: "C1", Software: "config"}, err)
 		}
 		announced := 0
 		must(t, s.h.state.EventsAfter(0, func(_ uint64, e store.Event) bool {

@@ -30,33 +30,44 @@ type leaseLookup struct {
 
 // lookUpControllers starts to read the Leases of a cluster, once for a command. It returns nil if they do not matter. They never
 // do to a serving daemon, which is a controller itself.
-func (d *Daemon) lookUpControllers(cluster string) *leaseLookup {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.host.leases == nil || d.lookups == nil || d.leading == nil || d.lookups[cluster] != nil {
-		return d.lookups[cluster]
+func (lk *leaseKeeper) lookUpControllers(cluster string) *leaseLookup {
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	l, _ := lk.leadership.current()
+	if lk.host.leases == nil || lk.lookups == nil || l == nil || lk.lookups[cluster] != nil {
+		return lk.lookups[cluster]
 	}
-	lookup, ctx, g := &leaseLookup{done: make(chan struct{})}, d.leading.ctx, d.generation
-	d.lookups[cluster] = lookup
-	d.leading.jobs.Go(func() {
+	lookup := &leaseLookup{done: make(chan struct{})}
+	ctx := l.ctx
+	g := lk.inventory.newestGeneration()
+	err := lk.leadership.whileLeading(l, func() error {
+		l.jobs.Add(1)
+		return nil
+	})
+	if err != nil {
+		return nil
+	}
+	lk.lookups[cluster] = lookup
+	go func() {
+		defer l.jobs.Done()
 		defer close(lookup.done)
-		api, err := d.host.leases.ControllerLeases(ctx, cluster, g)
+		api, err := lk.host.leases.ControllerLeases(ctx, cluster, g)
 		if err == nil {
 			ctx, cancel := context.WithTimeout(ctx, controllers.Timeout)
 			defer cancel()
 			lookup.leases, err = api.ControllerLeases(ctx)
 		}
 		if err != nil { // a cluster that is down must remain repairable from anywhere
-			d.opts.Log.Debug("the controller Leases cannot be read", "cluster", cluster, "error", err)
+			lk.opts.Log.Debug("the controller Leases cannot be read", "cluster", cluster, "error", err)
 		}
-	})
+	}()
 	return lookup
 }
 
 // refuseManaged returns a *ManagedError if a command's job would change what a daemon with another state manages.
-func (d *Daemon) refuseManaged(ctx context.Context, p planned) error {
+func (lk *leaseKeeper) refuseManaged(ctx context.Context, p planned) error {
 	cluster := p.past.Cluster
-	lookup := d.lookUpControllers(cluster)
+	lookup := lk.lookUpControllers(cluster)
 	if lookup == nil || p.passive {
 		return nil
 	}
@@ -65,12 +76,12 @@ func (d *Daemon) refuseManaged(ctx context.Context, p planned) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	own, err := d.controllerLease()
+	own, err := lk.controllerLease()
 	if err != nil {
 		return err
 	}
 	var sites []string
-	for _, n := range d.newestGeneration().Tree.Nodes {
+	for _, n := range lk.inventory.newestGeneration().Tree.Nodes {
 		if n.Cluster == cluster && (len(p.touches) == 0 || slices.Contains(p.touches, n.Name)) {
 			sites = append(sites, n.Labels[install.SiteLabel])
 		}

@@ -112,7 +112,7 @@ func managingHost(t *testing.T, o Options, duty Duty, command func(context.Conte
 
 // submitting skips the preview.
 func submitting(ctx context.Context, o *Own) error {
-	_, err := o.submit(ctx, "confirmed", func(context.Context, *leading) (*job, error) { return &job{op: defragOp{}}, nil })
+	_, err := o.runner.submit(ctx, "confirmed", func(context.Context, *leading) (*job, error) { return &job{op: defragOp{}}, nil })
 	return err
 }
 

@@ -8,31 +8,43 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
+// manualJobs makes the removals, wipes and restores.
+type manualJobs struct {
+	*environment
+	inventory  *inventorySync
+	leadership *siteLeadership
+	jobs       *jobTable
+	history    *jobHistory
+	events     *eventLog
+	suspender  *suspender
+	runner     *jobRunner
+}
+
 // manualJob is a kind of job that only a request starts, and that the daemon never continues: a removal, a wipe or a restore.
 // R is its request in the API, and Info is how the API shows it.
 type manualJob[R any, Op operation, Info any] struct {
 	// build plans nothing yet. The files of its generation stay until ctx ends.
-	build    func(d *Daemon, ctx context.Context, r R, by string) (Op, error)
+	build    func(d *manualJobs, ctx context.Context, r R, by string) (Op, error)
 	describe func(j *job, active bool) Info
 }
 
 // plan returns a planned operation. busy is the answer that start would give because of another job, or nil.
-func (k manualJob[R, Op, Info]) plan(ctx context.Context, d *Daemon, cluster string, r R) (op Op, busy *web.Error, err error) {
-	if _, err := d.leader(); err != nil {
+func (k manualJob[R, Op, Info]) plan(ctx context.Context, mj *manualJobs, cluster string, r R) (op Op, busy *web.Error, err error) {
+	if _, err := mj.leadership.leader(); err != nil {
 		return op, nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if op, err = k.build(d, ctx, r, web.Caller(ctx)); err != nil {
+	if op, err = k.build(mj, ctx, r, web.Caller(ctx)); err != nil {
 		return op, nil, err
 	}
-	busy, err = d.preview(ctx, cluster, op)
+	busy, err = mj.runner.preview(ctx, cluster, op)
 	return op, busy, err
 }
 
-func (k manualJob[R, Op, Info]) start(ctx context.Context, d *Daemon, digest string, r R) (none Info, _ error) {
-	j, err := d.submit(ctx, digest, func(running context.Context, _ *leading) (*job, error) {
-		op, err := k.build(d, running, r, web.Caller(ctx))
+func (k manualJob[R, Op, Info]) start(ctx context.Context, mj *manualJobs, digest string, r R) (none Info, _ error) {
+	j, err := mj.runner.submit(ctx, digest, func(running context.Context, _ *leading) (*job, error) {
+		op, err := k.build(mj, running, r, web.Caller(ctx))
 		return &job{op: op}, err
 	})
 	if err != nil {
@@ -42,10 +54,8 @@ func (k manualJob[R, Op, Info]) start(ctx context.Context, d *Daemon, digest str
 }
 
 // list returns the newest job of each cluster, sorted by cluster.
-func (k manualJob[R, Op, Info]) list(d *Daemon) []Info {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	newest := newestJobsOf[Op](d)
+func (k manualJob[R, Op, Info]) list(mj *manualJobs) []Info {
+	newest := newestJobsOf[Op](mj.jobs)
 	all := make([]Info, 0, len(newest))
 	for _, cluster := range slices.Sorted(maps.Keys(newest)) {
 		j := newest[cluster].job

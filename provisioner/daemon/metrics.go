@@ -66,21 +66,23 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 	gauge := func(desc *prometheus.Desc, value float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
 	}
-	m.d.mu.Lock()
-	leads, g, src, runs := m.d.leading != nil, m.d.generation, m.d.src, activeJobsOf[*installOp](m.d)
+	l, _ := m.d.leadership.current()
+	leads := l != nil
+	g := m.d.inventory.newestGeneration()
+	src := m.d.inventory.currentSource()
+	runs := activeJobsOf[*installOp](m.d.jobs)
 	plans := map[string]install.Plan{} // of the active runs, by the ID of the run
 	for _, j := range runs {
 		plans[j.past.ID] = j.adapter.plan
 	}
 	jobs := map[[2]string]int{}
-	for _, j := range activeJobsOf[operation](m.d) {
+	for _, j := range activeJobsOf[operation](m.d.jobs) {
 		kind := rollout.Of(j.past.Kind).Name
 		if is[*installOp](j.job) {
 			kind = "install"
 		}
 		jobs[[2]string{j.past.Cluster, kind}]++
 	}
-	m.d.mu.Unlock()
 	gauge(m.leads, truth(leads), m.d.opts.Site)
 	alive := m.d.opts.Store.Alive() == nil
 	gauge(m.alive, truth(alive))
@@ -88,7 +90,7 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 	for key, count := range jobs {
 		gauge(m.jobs, float64(count), key[0], key[1])
 	}
-	m.backups.collect(m.d.backupStatuses(), gauge)
+	m.backups.collect(m.d.backups.backupStatuses(), gauge)
 	if src != nil {
 		status := src.Status()
 		found := status.Good.Warnings
@@ -102,7 +104,7 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 	}
 	if g.Tree != nil {
 		m.inventory(g.Tree.Nodes, gauge)
-		blocked := m.d.blockedUpgrades()
+		blocked := m.d.queue.blockedUpgrades()
 		for _, name := range m.d.ownClusters(g.Tree) {
 			gauge(m.blocked, truth(blocked[name] != ""), name)
 		}
@@ -171,7 +173,7 @@ func (m metrics) state(to chan<- prometheus.Metric, gauge setGauge, plans map[st
 }
 
 func (m metrics) suspensions(to chan<- prometheus.Metric, gauge setGauge) {
-	all, err := m.d.suspensions()
+	all, err := m.d.suspender.suspensions()
 	if err != nil {
 		to <- prometheus.NewInvalidMetric(m.suspended, err)
 	}

@@ -47,11 +47,11 @@ func (m metrics) statuses(to chan<- prometheus.Metric, gauge setGauge, nodes []i
 			gauge(m.sync, float64(sync[[2]string{cluster, string(status)}]), cluster, string(status))
 		}
 	}
-	if settings, _ := m.d.current(); settings.ProbeInterval <= 0 {
+	if m.d.settings.get().ProbeInterval <= 0 {
 		return // a 0 would raise the alert about failing probes
 	}
 	var swept float64
-	if l, err := m.d.leader(); err == nil && l.swept.Load() != nil {
+	if l, err := m.d.leadership.leader(); err == nil && l.swept.Load() != nil {
 		swept = float64(l.swept.Load().at.Unix())
 	}
 	gauge(m.swept, swept)

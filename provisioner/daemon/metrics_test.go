@@ -34,8 +34,8 @@ func TestAScrapeTellsHowThingsStand(t *testing.T) {
 	state := openState(t)
 	d := newDaemon(t, &fakeHost{state: state})
 	g := generation("1", node("a", true), node("b", false))
-	d.generation = g
-	d.src = refusing{fakeSource{g}, source.Refusal{
+	d.inventory.generation = g
+	d.inventory.src = refusing{fakeSource{g}, source.Refusal{
 		Err:      errors.New("two errors"),
 		Findings: inventory.Findings{{Severity: inventory.Error}, {Severity: inventory.Error}, {Severity: inventory.Warning}},
 	}}

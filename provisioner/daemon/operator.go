@@ -17,7 +17,7 @@ func (d *Daemon) Nodes(_ context.Context, cluster string) ([]store.Node, error) 
 	if err != nil {
 		return nil, err
 	}
-	return d.addUsual(nodes)
+	return d.events.addUsual(nodes)
 }
 
 // Unknown returns the machines that asked for a boot script and belong to no node.
@@ -41,20 +41,20 @@ func (d *Daemon) Outlets(context.Context) ([]store.Outlet, error) { return d.opt
 // Hold keeps the program off a node's machine until Release. An active run stops before it touches the
 // power again.
 func (d *Daemon) Hold(_ context.Context, h store.Hold) error {
-	n, err := d.findNode(h.Cluster, h.Node)
+	n, err := d.inventory.findNode(h.Cluster, h.Node)
 	if err != nil {
 		return err
 	}
 	if h.Since.IsZero() {
 		h.Since = time.Now().UTC()
 	}
-	defer d.compareSoon(h.Cluster)
+	defer d.comparisons.compareSoon(h.Cluster)
 	return machines.Hold(d.opts.Store, n, h)
 }
 
 // Release ends the hold of a machine.
 func (d *Daemon) Release(_ context.Context, cluster, node string) error {
-	n, err := d.findNode(cluster, node)
+	n, err := d.inventory.findNode(cluster, node)
 	if err != nil { // the inventory may not have the node any more
 		n = inventory.Node{Cluster: cluster, Name: node}
 	}
@@ -62,8 +62,8 @@ func (d *Daemon) Release(_ context.Context, cluster, node string) error {
 	if err == nil && !found {
 		return web.NotFound("%s/%s is not on hold", cluster, node)
 	}
-	d.retryUpgrades() // one may wait for this node
-	d.compareSoon(cluster)
+	d.queue.retryUpgrades() // one may wait for this node
+	d.comparisons.compareSoon(cluster)
 	return err
 }
 

@@ -59,9 +59,9 @@ func (o *Own) Attend(ctx context.Context, duty Duty, command func(context.Contex
 		return command(ctx)
 	}
 	if duty.ChangesMachines() && !o.opts.IgnoreController {
-		o.lookups = map[string]*leaseLookup{}
+		o.leases.lookups = map[string]*leaseLookup{}
 	}
-	o.onlyPlans = duty == Plans
+	o.installer.onlyPlans = duty == Plans
 	var leadership *store.Leadership
 	if duty == Boots {
 		if leadership, err = o.leadSite(ctx); err != nil {
@@ -74,7 +74,7 @@ func (o *Own) Attend(ctx context.Context, duty Duty, command func(context.Contex
 	err = o.lead(attending, leadership, func(l *leading) error {
 		defer cancel() // no work goes on unseen after the command has returned
 		if duty == Boots {
-			o.endDeparted(l)
+			o.installer.endDeparted(l)
 		}
 		if ended = o.settleState(l.ctx, duty); ended == nil {
 			close(l.resumed)
@@ -93,16 +93,16 @@ func (o *Own) settleState(ctx context.Context, duty Duty) error {
 	if !duty.Writes() {
 		return nil
 	}
-	_, g := o.current()
+	g := o.inventory.newestGeneration()
 	if _, err := o.registry(g).Sync(); err != nil {
 		return err
 	}
 	o.settleHistory(ctx)
 	// The state only has the newest upgrade of a cluster, and this command may replace it.
-	if _, err := o.openRequests(); err != nil {
+	if _, err := o.queue.openRequests(); err != nil {
 		return err
 	}
-	return o.endRemovals(g)
+	return endRemovals(o.opts.Store, g)
 }
 
 // leadTimeout is how long a command waits to lead its site. If the controller that led it has just died,

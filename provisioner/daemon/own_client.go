@@ -27,7 +27,7 @@ func (o *Own) StreamEvents(ctx context.Context, s web.StreamOptions, visit func(
 	if !s.Follow {
 		return o.opts.Store.Replay(ctx, s.After, each)
 	}
-	return o.opts.Store.Follow(ctx, s.After, store.News{Next: o.nextStored, Poll: ownEventPoll}, each)
+	return o.opts.Store.Follow(ctx, s.After, store.News{Next: o.events.nextStored, Poll: ownEventPoll}, each)
 }
 
 // Machines implements Client.
@@ -53,12 +53,12 @@ func (o *Own) Wait(ctx context.Context, id string) (web.RunInfo, error) {
 	if err != nil {
 		return web.RunInfo{}, err
 	}
-	return o.info(j)
+	return o.installer.info(j)
 }
 
 // PlanUpgrade implements Client.
 func (o *Own) PlanUpgrade(ctx context.Context, r web.UpgradeRequest) (answer web.UpgradePlanAnswer, err error) {
-	o.rollout, answer, err = o.previewRollout(ctx, r, o.by())
+	o.rollout, answer, err = o.rollouts.previewRollout(ctx, r, o.by())
 	return answer, err
 }
 
@@ -68,7 +68,7 @@ func (o *Own) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (web.Upgra
 	if o.rollout == nil {
 		return web.UpgradeInfo{}, errPlanChanged()
 	}
-	j, err := o.submit(context.WithoutCancel(ctx), r.Digest, func(context.Context, *leading) (*job, error) { return &job{op: o.rollout}, nil })
+	j, err := o.runner.submit(context.WithoutCancel(ctx), r.Digest, func(context.Context, *leading) (*job, error) { return &job{op: o.rollout}, nil })
 	if err != nil {
 		return web.UpgradeInfo{}, err
 	}
@@ -118,9 +118,7 @@ func (o *Own) WaitRemoval(ctx context.Context, id string) (web.RemovalInfo, erro
 
 // await returns a job when it has ended. The end of ctx interrupts the job.
 func await[T operation](ctx context.Context, o *Own, id string) (typedJob[T], error) {
-	o.mu.Lock()
-	jobs := jobsOf[T](o.Daemon)
-	o.mu.Unlock()
+	jobs := jobsOf[T](o.jobs)
 	i := slices.IndexFunc(jobs, func(j typedJob[T]) bool { return j.past.ID == id })
 	if i < 0 {
 		return typedJob[T]{}, web.NotFound("this command did not start %s", id)

@@ -97,7 +97,7 @@ func TestI6NoDaemonContinuesTheInterruptedUpgradeOfACommand(t *testing.T) {
 	if err != nil || info.ID != "U1" || info.Active || info.Outcome != "" {
 		t.Errorf("upgrade %+v, error %v", info, err)
 	}
-	if d.loadRequested(); d.hasUpgrade("demo") {
+	if d.queue.loadRequested(); hasUpgrade(d, "demo") {
 		t.Error("a daemon would continue it")
 	}
 }
@@ -135,7 +135,7 @@ func TestI6AnUpgradeThatWasAbandonedWithoutTheDaemonDoesNotBeginAgain(t *testing
 	}
 	h, d = newUpgrading(t, state, done)
 	start(t, d, versions("g2", "v1.14.1"))
-	l, err := d.leader()
+	l, err := d.leadership.leader()
 	if err != nil {
 		t.Fatal(err)
 	}

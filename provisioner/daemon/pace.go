@@ -15,29 +15,29 @@ import (
 const paceInterval = 15 * time.Second
 
 // learnPace stores how long machines stay in their states, until ctx ends.
-func (d *Daemon) learnPace(ctx context.Context) error {
+func (ev *eventLog) learnPace(ctx context.Context) error {
 	for clock.Sleep(ctx, paceInterval) == nil {
-		d.savePace()
+		ev.savePace()
 	}
 	return nil
 }
 
-func (d *Daemon) savePace() {
-	if err := d.pace.Save(d.opts.Store); err != nil {
-		d.opts.Log.Warn("state durations could not be stored", "error", err)
+func (ev *eventLog) savePace() {
+	if err := ev.pace.Save(ev.opts.Store); err != nil {
+		ev.opts.Log.Warn("state durations could not be stored", "error", err)
 	}
 }
 
 // addUsual adds to each node that is worked on how long its state usually takes.
-func (d *Daemon) addUsual(nodes []store.Node) ([]store.Node, error) {
+func (ev *eventLog) addUsual(nodes []store.Node) ([]store.Node, error) {
 	var usual pace.Usual
 	for i, n := range nodes {
-		if !d.worksOn(n) {
+		if !ev.jobs.worksOn(n) {
 			continue
 		}
 		if usual == nil {
 			var err error
-			if usual, err = pace.Load(d.opts.Store); err != nil {
+			if usual, err = pace.Load(ev.opts.Store); err != nil {
 				return nil, err
 			}
 		}
@@ -48,10 +48,9 @@ func (d *Daemon) addUsual(nodes []store.Node) ([]store.Node, error) {
 
 // worksOn reports whether a run or an upgrade of this daemon still works on a node. Only such a node can
 // be late.
-func (d *Daemon) worksOn(n store.Node) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	j, state := d.jobs[n.Run], lifecycle.State(n.State)
+func (t *jobTable) worksOn(n store.Node) bool {
+	j := t.findJob(n.Run)
+	state := lifecycle.State(n.State)
 	if j == nil || !j.active() || j.past.Cluster != n.Cluster {
 		return false
 	}

@@ -9,11 +9,11 @@ import (
 
 // Hardware asks the BMC of a node for the parts of its machine.
 func (d *Daemon) Hardware(ctx context.Context, cluster, node string) (bmc.Parts, error) {
-	l, err := d.leader()
+	l, err := d.leadership.leader()
 	if err != nil {
 		return bmc.Parts{}, err
 	}
-	n, err := d.findNode(cluster, node)
+	n, err := d.inventory.findNode(cluster, node)
 	if err != nil {
 		return bmc.Parts{}, err
 	}

@@ -13,7 +13,7 @@ import (
 
 // PendingRestores returns what restores have left to do, under the names of the current inventory.
 func (d *Daemon) PendingRestores(context.Context) (pending web.PendingRestores, err error) {
-	_, g := d.current()
+	g := d.inventory.newestGeneration()
 	records, err := d.registry(g).All()
 	if err != nil {
 		return pending, err
@@ -24,12 +24,10 @@ func (d *Daemon) PendingRestores(context.Context) (pending web.PendingRestores, 
 }
 
 func (d *Daemon) listUnfinished(records map[string]record.Cluster) []web.UnfinishedRestore {
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	all := []web.UnfinishedRestore{}
 	for _, name := range slices.Sorted(maps.Keys(records)) {
 		if unfinished := records[name].Restore; unfinished != nil {
-			_, active := activeJobOf[*restoreOp](d, name)
+			_, active := activeJobOf[*restoreOp](d.jobs, name)
 			all = append(all, web.UnfinishedRestore{ID: unfinished.Run, Cluster: name, Active: active})
 		}
 	}

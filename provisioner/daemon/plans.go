@@ -18,29 +18,14 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// A person can start a plan that was shown for planAge, if the inventory is still the same. Only the
-// newest maxPlans are kept.
-const (
-	planAge  = 15 * time.Minute
-	maxPlans = 16
-)
-
-// shownPlan is a plan that a person has seen.
-type shownPlan struct {
-	digest     string
-	plan       install.Plan
-	generation string
-	at         time.Time
-}
-
 // Plan says what a run would do, and keeps the plan for Start.
 func (d *Daemon) Plan(ctx context.Context, r web.RunRequest) (web.PlanAnswer, error) {
 	var g source.Generation
 	op := &installOp{makePlan: func(ctx context.Context) (plan install.Plan, err error) {
-		plan, g, err = d.planInstall(ctx, r)
+		plan, g, err = d.installer.planInstall(ctx, r)
 		return plan, err
 	}}
-	busy, err := d.preview(ctx, r.Cluster, op)
+	busy, err := d.runner.preview(ctx, r.Cluster, op)
 	switch {
 	case err != nil:
 		return web.PlanAnswer{}, err
@@ -48,22 +33,23 @@ func (d *Daemon) Plan(ctx context.Context, r web.RunRequest) (web.PlanAnswer, er
 		blocked := op.plan.Blocked(busy.Message, busy.Hint)
 		return web.PlanAnswer{Digest: blocked.Digest(), Plan: blocked}, nil //nolint:nilerr // the plan reports it
 	}
-	return web.PlanAnswer{Digest: d.keepPlan(op.plan, g), Plan: op.plan}, nil
+	return web.PlanAnswer{Digest: d.plans.keepPlan(op.plan, g), Plan: op.plan}, nil
 }
 
 // planInstall returns a plan, and the generation that it is made from.
-func (d *Daemon) planInstall(ctx context.Context, r web.RunRequest) (plan install.Plan, g source.Generation, err error) {
-	l, err := d.leader()
+func (in *installer) planInstall(ctx context.Context, r web.RunRequest) (plan install.Plan, g source.Generation, err error) {
+	l, err := in.leadership.leader()
 	if err != nil {
 		return plan, g, err
 	}
-	settings, g := d.current()
+	settings := in.settings.get()
+	g = in.inventory.newestGeneration()
 	request, err := newRequest(g.Tree, settings, r)
 	if err != nil {
 		return plan, g, err
 	}
-	request.Looking, request.Daemon, request.WithoutSecrets = &install.Looking{}, !d.own, d.onlyPlans
-	defer d.trackPlanning(r.Cluster, request.Looking)()
+	request.Looking, request.Daemon, request.WithoutSecrets = &install.Looking{}, !in.own, in.onlyPlans
+	defer in.plans.trackPlanning(r.Cluster, request.Looking)()
 	plan, err = l.controller.Plan(ctx, request)
 	return plan, g, err
 }
@@ -162,53 +148,4 @@ func selectNodes(tree *inventory.Tree, r web.RunRequest, hostlist string) ([]inv
 		return nil, web.Invalid(err, "")
 	}
 	return nodes, nil
-}
-
-func (d *Daemon) keepPlan(plan install.Plan, g source.Generation) (digest string) {
-	p := shownPlan{digest: plan.Digest(), plan: plan, generation: g.ID, at: time.Now()}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.shown = append(d.shown, p)
-	d.shown = d.shown[max(0, len(d.shown)-maxPlans):]
-	return p.digest
-}
-
-// findPlan returns the newest plan with a digest, if it may still be started.
-func (d *Daemon) findPlan(digest string) (install.Plan, bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, p := range slices.Backward(d.shown) {
-		if p.digest == digest && p.generation == d.generation.ID && time.Since(p.at) < planAge {
-			return p.plan, true
-		}
-	}
-	return install.Plan{}, false
-}
-
-// trackPlanning shows in Planning that a plan is being made, until done is called.
-func (d *Daemon) trackPlanning(cluster string, l *install.Looking) (done func()) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.planning[l] = cluster
-	return func() {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		delete(d.planning, l)
-	}
-}
-
-// Planning returns the progress of the plans that are being made, sorted by cluster.
-func (d *Daemon) Planning(context.Context) ([]web.Planning, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	all := make([]web.Planning, 0, len(d.planning))
-	for l, cluster := range d.planning {
-		p := web.Planning{Cluster: cluster}
-		p.Done, p.Total, p.Slow = l.Now(install.SlowBMC)
-		all = append(all, p)
-	}
-	slices.SortFunc(all, func(a, b web.Planning) int {
-		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(b.Done, a.Done))
-	})
-	return all, nil
 }

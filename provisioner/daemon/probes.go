@@ -32,16 +32,26 @@ type sweep struct {
 	at       time.Time
 }
 
+// prober watches the health of the nodes and the clusters. Its results belong to a leadership.
+type prober struct {
+	*environment
+	settings    *liveSettings
+	inventory   *inventorySync
+	jobs        *jobTable
+	comparisons *comparisonCache
+	events      *eventLog
+}
+
 // probeNodes sweeps at each interval, and sooner after a job or a change of the inventory, until the leadership ends.
-func (d *Daemon) probeNodes(l *leading) error {
-	if d.host.probes == nil || d.own {
+func (pr *prober) probeNodes(l *leading) error {
+	if pr.host.probes == nil || pr.own {
 		return nil
 	}
 	select {
 	case <-l.resumed: // the interrupted runs have their nodes again
 	case <-l.ctx.Done():
 	}
-	p := &probe.Prober{Store: d.opts.Store, Site: d.opts.Site, Elsewhere: d.ofAnotherSite, Working: d.working, Tell: d.tellHealth}
+	p := &probe.Prober{Store: pr.opts.Store, Site: pr.opts.Site, Elsewhere: pr.ofAnotherSite, Working: pr.working, Tell: pr.tellHealth}
 	p.Publish = func(health map[string]web.NodeHealth, clusters []web.ClusterHealth) {
 		l.swept.Store(&sweep{health, clusters, time.Now()})
 	}
@@ -54,8 +64,8 @@ func (d *Daemon) probeNodes(l *leading) error {
 	)
 	defer func() { unpin() }()
 	for pause := time.Duration(0); clock.Sleep(l.ctx, pause) == nil; {
-		settings, g, now := d.probeTrigger()
-		interval := settings.ProbeInterval
+		g, now := pr.probeTrigger()
+		interval := pr.settings.get().ProbeInterval
 		pause = min(time.Second, cmp.Or(interval, time.Second))
 		if interval <= 0 || now == seen && time.Since(last) < interval {
 			continue
@@ -67,15 +77,15 @@ func (d *Daemon) probeNodes(l *leading) error {
 			unpin()
 			unpin = g.Pin()
 			p.SawEtcd = func(name string) error {
-				_, err := d.registry(g).NoteEtcd(name)
+				_, err := pr.registry(g).NoteEtcd(name)
 				return err
 			}
-			p.Follow(g.Tree.Nodes, func() probe.Sources { return d.host.probes.ProbeSources(g) })
+			p.Follow(g.Tree.Nodes, func() probe.Sources { return pr.host.probes.ProbeSources(g) })
 		}
 		last, seen = time.Now(), now
 		problem := fault.Text(surviving(func() error { return p.Sweep(l.ctx, interval) }))
 		if problem != "" && problem != complained && l.ctx.Err() == nil {
-			d.opts.Log.Error("node probes failed; retrying", "error", problem)
+			pr.opts.Log.Error("node probes failed; retrying", "error", problem)
 		}
 		complained = problem
 	}
@@ -88,34 +98,25 @@ type probeTrigger struct {
 	reloads, changes int
 }
 
-func (d *Daemon) probeTrigger() (Settings, source.Generation, probeTrigger) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	t := probeTrigger{generation: fmt.Sprint(d.generation.ID, d.generation.Loaded), reloads: d.reloads}
-	for _, count := range d.changes {
-		t.changes += count
-	}
-	return d.settings, d.generation, t
+func (pr *prober) probeTrigger() (source.Generation, probeTrigger) {
+	t := probeTrigger{reloads: pr.inventory.countReloads(), changes: pr.comparisons.countAllChanges()}
+	g := pr.inventory.newestGeneration()
+	t.generation = fmt.Sprint(g.ID, g.Loaded)
+	return g, t
 }
 
 // sweepSlack is how much longer than two intervals a result counts as current, because a sweep takes its time.
 const sweepSlack = 30 * time.Second
 
-func (d *Daemon) ofAnotherSite(n inventory.Node) bool {
-	return d.opts.Site != "" && n.Labels[install.SiteLabel] != d.opts.Site
-}
-
 // tellHealth is tell for an event that is no step of a job.
-func (d *Daemon) tellHealth(e store.Event) error {
-	if err := d.opts.Store.Tell(e); err != nil {
+func (pr *prober) tellHealth(e store.Event) error {
+	if err := pr.opts.Store.Tell(e); err != nil {
 		return err
 	}
-	d.opts.Log.Warn("health changed", "of", e.Subject(), "health", e.Health, "reason", e.Error)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.wakeReaders()
+	pr.opts.Log.Warn("health changed", "of", e.Subject(), "health", e.Health, "reason", e.Error)
+	pr.events.wakeReaders()
 	if e.Health == string(lifecycle.Healthy) {
-		d.changes[e.Cluster]++ // the last comparison may lack the node
+		pr.comparisons.compareSoon(e.Cluster) // the last comparison may lack the node
 	}
 	return nil
 }
@@ -125,8 +126,8 @@ func (d *Daemon) tellHealth(e store.Event) error {
 const interruptedGrace = 15 * time.Minute
 
 // working returns the IDs of the nodes that jobs are changing now. A node that only waits for its turn is not among them.
-func (d *Daemon) working(records []store.Node) (map[string]bool, error) {
-	holders, err := d.opts.Store.Holders() // they include the jobs of other controllers
+func (pr *prober) working(records []store.Node) (map[string]bool, error) {
+	holders, err := pr.opts.Store.Holders() // they include the jobs of other controllers
 	if err != nil {
 		return nil, err
 	}
@@ -134,15 +135,14 @@ func (d *Daemon) working(records []store.Node) (map[string]bool, error) {
 	for _, h := range holders {
 		claimed[h.Key] = true
 	}
-	d.mu.Lock()
-	for id, j := range d.jobs {
-		if active[id] = j.active(); active[id] && !is[*installOp](j) { // the records show how far an installation is
+	for _, j := range activeJobsOf[operation](pr.jobs) {
+		active[j.past.ID] = true
+		if !is[*installOp](j.job) { // the records show how far an installation is
 			for _, name := range j.nodes {
 				working[j.past.Cluster+"/"+name] = true
 			}
 		}
 	}
-	d.mu.Unlock()
 	for _, r := range records {
 		id := r.Cluster + "/" + r.Name
 		if isUnderWay(r) && (active[r.Run] || claimed[id] || time.Since(r.Since) < interruptedGrace) {
@@ -182,15 +182,15 @@ func (s *sweep) stale(settings Settings) bool {
 }
 
 // healthOf returns the current health of a node. l is nil unless the daemon leads.
-func (d *Daemon) healthOf(l *leading, settings Settings, n inventory.Node, working bool) web.NodeHealth {
+func (pr *prober) healthOf(l *leading, settings Settings, n inventory.Node, working bool) web.NodeHealth {
 	unknown := func(reason, message string) web.NodeHealth {
 		return web.NodeHealth{Status: lifecycle.HealthUnknown, Reason: reason, Message: message}
 	}
 	last, whyNone := lastSweep(l, settings)
 	switch {
-	case d.own:
+	case pr.own:
 		return web.Unprobed(n.Cluster, n.Name).Health
-	case d.ofAnotherSite(n):
+	case pr.ofAnotherSite(n):
 		return unknown(web.ReasonNotProbed, notLeading)
 	case last == nil:
 		return unknown(web.ReasonNotProbed, whyNone)
@@ -212,7 +212,8 @@ func (d *Daemon) healthOf(l *leading, settings Settings, n inventory.Node, worki
 
 // Statuses implements web.StatusReader.
 func (d *Daemon) Statuses(_ context.Context, cluster string) ([]web.NodeStatus, error) {
-	settings, g := d.current()
+	settings := d.settings.get()
+	g := d.inventory.newestGeneration()
 	statuses := []web.NodeStatus{}
 	if g.Tree == nil {
 		return statuses, nil
@@ -221,15 +222,15 @@ func (d *Daemon) Statuses(_ context.Context, cluster string) ([]web.NodeStatus, 
 	if err != nil {
 		return nil, err
 	}
-	working, err := d.working(records)
+	working, err := d.prober.working(records)
 	if err != nil {
 		return nil, err
 	}
-	l, _ := d.leader()
-	syncOf := d.syncs(l, g, records)
+	l, _ := d.leadership.leader()
+	syncOf := d.prober.syncs(l, g, records)
 	for _, n := range g.Tree.Nodes {
 		if cluster == "" || n.Cluster == cluster {
-			health := d.healthOf(l, settings, n, working[n.ID()])
+			health := d.prober.healthOf(l, settings, n, working[n.ID()])
 			statuses = append(statuses, web.NodeStatus{Cluster: n.Cluster, Node: n.Name, Health: health, Sync: syncOf(n, health)})
 		}
 	}

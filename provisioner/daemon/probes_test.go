@@ -19,10 +19,10 @@ func watching(t *testing.T) *Daemon {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.generation, d.leading = generation("g1", inventory.Node{Name: "n1"}), &leading{}
-	d.generation.Loaded = time.Now().Add(-24 * time.Hour)
-	d.comparisons["demo"] = web.Comparison{Time: time.Now().Add(-time.Minute), Running: []web.RunningNode{{Node: "n1", TalosVersion: "v1.14.1"}}}
-	d.leading.swept.Store(&sweep{map[string]web.NodeHealth{
+	d.inventory.generation, d.leadership.leading = generation("g1", inventory.Node{Name: "n1"}), &leading{}
+	d.inventory.generation.Loaded = time.Now().Add(-24 * time.Hour)
+	d.comparisons.newest["demo"] = web.Comparison{Time: time.Now().Add(-time.Minute), Running: []web.RunningNode{{Node: "n1", TalosVersion: "v1.14.1"}}}
+	d.leadership.leading.swept.Store(&sweep{map[string]web.NodeHealth{
 		"demo/n1": {Status: lifecycle.Healthy, Member: true, Checked: time.Now(), Power: "On", TalosVersion: "v1.14.1"},
 	}, []web.ClusterHealth{{
 		Cluster: "demo", Status: web.ClusterHealthy,
@@ -36,9 +36,9 @@ func TestAnOldResultIsNeverShownAsCurrent(t *testing.T) {
 	t.Parallel()
 	compared := func(change func(*web.Comparison)) func(*Daemon) {
 		return func(d *Daemon) {
-			c := d.comparisons["demo"]
+			c := d.comparisons.newest["demo"]
 			change(&c)
-			d.comparisons["demo"] = c
+			d.comparisons.newest["demo"] = c
 		}
 	}
 	for name, c := range map[string]struct {
@@ -46,16 +46,16 @@ func TestAnOldResultIsNeverShownAsCurrent(t *testing.T) {
 		want   string
 	}{
 		"current":              {func(*Daemon) {}, "Healthy On Synced"},
-		"no sweep for a while": {func(d *Daemon) { d.leading.swept.Load().at = time.Now().Add(-91 * time.Second) }, "Unknown  Synced"},
-		"on standby":           {func(d *Daemon) { d.leading = nil }, "Unknown  Unknown"},
-		"leading again":        {func(d *Daemon) { d.leading = &leading{} }, "Unknown  Synced"},
-		"probes disabled":      {func(d *Daemon) { d.settings.ProbeInterval = 0 }, "Unknown  Synced"},
-		"a new inventory":      {func(d *Daemon) { d.generation.Loaded = time.Now() }, "Healthy On Unknown"},
+		"no sweep for a while": {func(d *Daemon) { d.leadership.leading.swept.Load().at = time.Now().Add(-91 * time.Second) }, "Unknown  Synced"},
+		"on standby":           {func(d *Daemon) { d.leadership.leading = nil }, "Unknown  Unknown"},
+		"leading again":        {func(d *Daemon) { d.leadership.leading = &leading{} }, "Unknown  Synced"},
+		"probes disabled":      {func(d *Daemon) { d.settings.value.ProbeInterval = 0 }, "Unknown  Synced"},
+		"a new inventory":      {func(d *Daemon) { d.inventory.generation.Loaded = time.Now() }, "Healthy On Unknown"},
 		"a reload": {func(d *Daemon) {
-			l := d.leading
-			d.leading = nil // it has no controller to tell
+			l := d.leadership.leading
+			d.leadership.leading = nil // it has no controller to tell
 			_ = d.Reload(t.Context())
-			d.leading = l
+			d.leadership.leading = l
 		}, "Healthy On Unknown"},
 		"an old comparison":    {compared(func(c *web.Comparison) { c.Time = time.Now().Add(-time.Hour) }), "Healthy On Unknown"},
 		"upgraded by hand":     {compared(func(c *web.Comparison) { c.Running[0].TalosVersion = "v1.13.9" }), "Healthy On Unknown"},
@@ -79,9 +79,9 @@ func TestOnlyTheNodesThatAJobIsChangingCountAsPlanned(t *testing.T) {
 	t.Parallel()
 	d, long, ended := watching(t), time.Now().Add(-time.Hour), make(chan struct{})
 	close(ended)
-	d.jobs["named"] = &job{op: &rolloutOp{}, planned: planned{nodes: []string{"named"}, past: store.Past{Cluster: "demo"}}}
-	d.jobs["over"] = &job{op: &removalOp{}, planned: planned{nodes: []string{"formerly named"}, past: store.Past{Cluster: "demo"}}, ended: ended}
-	d.jobs["active"] = &job{op: &installOp{}, planned: planned{nodes: []string{"queued", "installed", "reinstalling"}, past: store.Past{Cluster: "demo"}}}
+	d.jobs.byID["named"] = &job{op: &rolloutOp{}, planned: planned{nodes: []string{"named"}, past: store.Past{ID: "named", Cluster: "demo"}}}
+	d.jobs.byID["over"] = &job{op: &removalOp{}, planned: planned{nodes: []string{"formerly named"}, past: store.Past{ID: "over", Cluster: "demo"}}, ended: ended}
+	d.jobs.byID["active"] = &job{op: &installOp{}, planned: planned{nodes: []string{"queued", "installed", "reinstalling"}, past: store.Past{ID: "active", Cluster: "demo"}}}
 	records := []store.Node{
 		{Name: "queued", Run: "active", State: "Pending"},
 		{Name: "installed", Run: "active", State: "Ready", Goal: "ready"},
@@ -93,7 +93,7 @@ func TestOnlyTheNodesThatAJobIsChangingCountAsPlanned(t *testing.T) {
 	for i := range records {
 		records[i].Cluster = "demo"
 	}
-	working, err := d.working(records)
+	working, err := d.prober.working(records)
 	want := []string{"demo/just interrupted", "demo/named", "demo/reinstalling"}
 	if got := slices.Sorted(maps.Keys(working)); err != nil || !slices.Equal(got, want) {
 		t.Errorf("planned are %q (%v), want %q", got, err, want)

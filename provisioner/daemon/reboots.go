@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/talos-provision/provision/provisioner/store"
@@ -23,8 +24,8 @@ const (
 type rebootCount struct {
 	// ids has the machines by the names of their nodes.
 	ids map[string]string
-	// charged has the nodes whose present turn is counted. Daemon.mu guards it.
-	charged map[string]bool
+	// charged says by node name whether its present turn is counted.
+	charged *sync.Map
 }
 
 // approvalKeeper is an Upgrade that can continue without approving what its plan adds.
@@ -33,17 +34,17 @@ type approvalKeeper interface{ KeepApproval() }
 var errRebootBudget = errors.New("budgets.rebootsPerDay")
 
 // budgetReboots returns an error if an automatic plan would take a machine beyond its budget of reboots (I7).
-func (d *Daemon) budgetReboots(u approvalKeeper, plan upgrade.Plan) (rebootCount, error) {
-	_, g := d.current()
-	members, err := d.members(g, plan.Cluster)
+func (ro *rolloutRunner) budgetReboots(u approvalKeeper, plan upgrade.Plan) (rebootCount, error) {
+	g := ro.inventory.newestGeneration()
+	members, err := identifyMembers(ro.opts.Store, g, plan.Cluster)
 	if err != nil {
 		return rebootCount{}, err
 	}
-	count := rebootCount{ids: make(map[string]string, len(members)), charged: map[string]bool{}}
+	count := rebootCount{ids: make(map[string]string, len(members)), charged: &sync.Map{}}
 	for _, id := range slices.Sorted(maps.Keys(members)) {
 		count.ids[members[id].Name] = id
 	}
-	err = d.checkReboots(plan, count.ids)
+	err = ro.checkReboots(plan, count.ids)
 	if !isUrgent(plan) || !errors.Is(err, errRebootBudget) {
 		return count, err
 	}
@@ -53,8 +54,8 @@ func (d *Daemon) budgetReboots(u approvalKeeper, plan upgrade.Plan) (rebootCount
 }
 
 // checkReboots lets a machine without a recent reboot take any plan, because a long path would otherwise never begin.
-func (d *Daemon) checkReboots(plan upgrade.Plan, ids map[string]string) error {
-	settings, _ := d.current()
+func (ro *rolloutRunner) checkReboots(plan upgrade.Plan, ids map[string]string) error {
+	settings := ro.settings.get()
 	budget, planned := cmp.Or(settings.RebootsPerDay, DefaultRebootsPerDay), map[string]int{}
 	for _, n := range cluster.Summary(plan).Nodes {
 		planned[n.Node] = n.Reboots
@@ -71,7 +72,7 @@ func (d *Daemon) checkReboots(plan upgrade.Plan, ids map[string]string) error {
 		if more == 0 {
 			continue
 		}
-		recent, err := d.opts.Store.Reboots(ids[n.Node], time.Now().Add(-rebootPeriod))
+		recent, err := ro.opts.Store.Reboots(ids[n.Node], time.Now().Add(-rebootPeriod))
 		if err != nil {
 			return err
 		}
@@ -86,25 +87,21 @@ func (d *Daemon) checkReboots(plan upgrade.Plan, ids map[string]string) error {
 
 // countReboot charges a turn of an automatic rollout to its machine before the order that reboots it, so that it counts even
 // if the daemon dies. With the legacy API, that is the order to install. A turn that a restart interrupts may count twice.
-func (d *Daemon) countReboot(e store.Event) {
+func (ev *eventLog) countReboot(e store.Event) {
 	orders := e.State == string(upgrade.Rebooting) || e.State == string(upgrade.Drained) && e.Previous == e.State
 	if !orders && e.State != string(upgrade.Gated) {
 		return
 	}
-	var id string
-	d.mu.Lock()
-	if j, active := activeJobOf[*rolloutOp](d, e.Cluster); active && j.adapter.reboots.ids[e.Node] != "" {
-		reboots := j.adapter.reboots
-		if orders && !reboots.charged[e.Node] {
-			id = reboots.ids[e.Node]
-		}
-		reboots.charged[e.Node] = orders
-	}
-	d.mu.Unlock()
-	if id == "" {
+	j, active := activeJobOf[*rolloutOp](ev.jobs, e.Cluster)
+	if !active || j.adapter.reboots.ids[e.Node] == "" {
 		return
 	}
-	if err := d.opts.Store.NoteReboot(id, time.Now(), rebootPeriod); err != nil {
-		d.opts.Log.Error("a reboot is not counted against budgets.rebootsPerDay", "cluster", e.Cluster, "node", e.Node, "error", err)
+	id := j.adapter.reboots.ids[e.Node]
+	previous, _ := j.adapter.reboots.charged.Swap(e.Node, orders)
+	if wasCharged, _ := previous.(bool); wasCharged || !orders {
+		return
+	}
+	if err := ev.opts.Store.NoteReboot(id, time.Now(), rebootPeriod); err != nil {
+		ev.opts.Log.Error("a reboot is not counted against budgets.rebootsPerDay", "cluster", e.Cluster, "node", e.Node, "error", err)
 	}
 }

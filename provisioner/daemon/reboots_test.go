@@ -30,7 +30,7 @@ func exhaustBudget(t *testing.T, described func(source.Generation) source.Genera
 		s := newSite(t, openState(t), described(versions("g0", good)), done)
 		s.h.set(func() {
 			s.h.run = func(context.Context) error {
-				s.published(store.Event{Cluster: "demo", Node: "node-1", State: string(upgrade.Rebooting), Previous: string(upgrade.Upgrading)})
+				s.events.published(store.Event{Cluster: "demo", Node: "node-1", State: string(upgrade.Rebooting), Previous: string(upgrade.Upgrading)})
 				return nil
 			}
 		})
@@ -40,7 +40,7 @@ func exhaustBudget(t *testing.T, described func(source.Generation) source.Genera
 		}
 		s.restart(described(renamed(versions("one more", "v1.14.9"))))
 		s.expect("after a restart and a rename", "", 0)
-		if why := s.blockedUpgrades()["quay"]; !strings.Contains(why, "budgets.rebootsPerDay") {
+		if why := s.queue.blockedUpgrades()["quay"]; !strings.Contains(why, "budgets.rebootsPerDay") {
 			t.Errorf("the rollout waits for %q", why)
 		}
 		time.Sleep(rebootPeriod - 3*time.Hour)
@@ -75,7 +75,7 @@ func TestI7ATurnCountsOnceAndBeforeItsOrder(t *testing.T) {
 			state, g := openState(t), versions("g1", bad)
 			s := newSite(t, state, g, untilStopped)
 			for i, next := range states[1:] {
-				s.published(store.Event{Cluster: "demo", Node: "node-1", State: string(next), Previous: string(states[i])})
+				s.events.published(store.Event{Cluster: "demo", Node: "node-1", State: string(next), Previous: string(states[i])})
 			}
 			m, err := machines.At(state, g.Tree.Nodes[0])
 			must(t, err)

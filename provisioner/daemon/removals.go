@@ -18,7 +18,7 @@ import (
 // removalOp is the operation of a removal. After a restart the daemon does not continue it, because a person may have stopped
 // the daemon to save the node.
 type removalOp struct {
-	d       *Daemon
+	manual  *manualJobs
 	removal Removal
 	request web.RemovalRequest
 	past    store.Past
@@ -26,26 +26,26 @@ type removalOp struct {
 	plan    cluster.RemovalPlan
 }
 
-var removalJobs = manualJob[web.RemovalRequest, *removalOp, web.RemovalInfo]{(*Daemon).newRemoval, (*job).removalInfo}
+var removalJobs = manualJob[web.RemovalRequest, *removalOp, web.RemovalInfo]{(*manualJobs).newRemoval, (*job).removalInfo}
 
-func (d *Daemon) newRemoval(ctx context.Context, r web.RemovalRequest, by string) (*removalOp, error) {
-	g := d.pinned(ctx)
-	machine, err := d.identifyTarget(ctx, g, r.Cluster, r.Node)
+func (mj *manualJobs) newRemoval(ctx context.Context, r web.RemovalRequest, by string) (*removalOp, error) {
+	g := mj.inventory.pinned(ctx)
+	machine, err := mj.identifyTarget(ctx, g, r.Cluster, r.Node)
 	if err != nil {
 		return nil, err
 	}
-	removal, err := d.host.Removal(ctx, r, by, g, d.published)
+	removal, err := mj.host.Removal(ctx, r, by, g, mj.events.published)
 	if err != nil {
 		return nil, err
 	}
-	if err := d.refuseOtherRemoval(ctx, r); err != nil {
+	if err := mj.refuseOtherRemoval(ctx, r); err != nil {
 		return nil, err
 	}
-	if f, able := removal.(*cluster.Removal); able && !d.own {
-		f.Follow(d.newestGeneration)
+	if f, able := removal.(*cluster.Removal); able && !mj.own {
+		f.Follow(mj.inventory.newestGeneration)
 	}
 	past := store.Past{ID: removal.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareRemoval), Target: r.Node, By: by, Nodes: 1}
-	return &removalOp{d: d, removal: removal, request: r, machine: machine, past: past}, nil
+	return &removalOp{manual: mj, removal: removal, request: r, machine: machine, past: past}, nil
 }
 
 // Plan implements operation.
@@ -66,14 +66,14 @@ func (o *removalOp) Run(ctx context.Context) error {
 	err := o.removal.Run(ctx)
 	_, outcome := withOutcome(o.past, err)
 	if halfRemoved := outcome == web.UpgradeFailed && ctx.Err() == nil; halfRemoved || errors.Is(err, upgrade.ErrFailed) {
-		o.d.suspendForFailure(planned{past: o.past}, nil)
+		o.manual.suspender.suspendForFailure(planned{past: o.past}, nil)
 	}
 	return err
 }
 
 // PlanRemoval says what the removal of a node would do.
 func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (answer web.RemovalPlanAnswer, err error) {
-	op, busy, err := removalJobs.plan(ctx, d, r.Cluster, r)
+	op, busy, err := removalJobs.plan(ctx, d.manual, r.Cluster, r)
 	if err != nil {
 		return answer, err
 	}
@@ -87,7 +87,7 @@ func (d *Daemon) StartRemoval(ctx context.Context, r web.RemovalRequest) (web.Re
 	if r.WipeDataDisks != "" && r.Digest == "" {
 		return web.RemovalInfo{}, errNoDigest()
 	}
-	return removalJobs.start(ctx, d, r.Digest, r)
+	return removalJobs.start(ctx, d.manual, r.Digest, r)
 }
 
 func (j *job) removalInfo(active bool) web.RemovalInfo {
@@ -100,7 +100,7 @@ func (j *job) removalInfo(active bool) web.RemovalInfo {
 
 // Removals returns the newest removal of each cluster in this process.
 func (d *Daemon) Removals(context.Context) ([]web.RemovalInfo, error) {
-	return removalJobs.list(d), nil
+	return removalJobs.list(d.manual), nil
 }
 
 // hookEnder is an Upgrade that can run the steps "after" that an interrupted removal owes.
@@ -109,21 +109,21 @@ type hookEnder interface {
 }
 
 // endRemovalHooks is needed because the daemon does not continue a removal.
-func (d *Daemon) endRemovalHooks(l *leading, name string) error {
+func (ro *rolloutRunner) endRemovalHooks(l *leading, name string) error {
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
-	u, _ := d.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: name}, d.pinned(ctx)) // the comparison reports an error
+	u, _ := ro.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: name}, ro.inventory.pinned(ctx)) // the comparison reports an error
 	return u.EndRemovalHooks(ctx)
 }
 
 // endRemovals ends the holds of the removed nodes that a generation has set to install: false, or has deleted.
-func (d *Daemon) endRemovals(g source.Generation) error {
-	return errors.Join(machines.EndRemovals(d.opts.Store, g.Tree.Nodes), machines.DeleteLeftovers(d.opts.Store, g.Tree.Nodes))
+func endRemovals(state *store.Store, g source.Generation) error {
+	return errors.Join(machines.EndRemovals(state, g.Tree.Nodes), machines.DeleteLeftovers(state, g.Tree.Nodes))
 }
 
 // leftovers returns what endRemovals will delete, which a command that only reads cannot do.
 func (o *Own) leftovers() (machines.Leftovers, error) {
-	if _, g := o.current(); g.Tree != nil {
+	if g := o.inventory.newestGeneration(); g.Tree != nil {
 		return machines.FindLeftovers(o.opts.Store, g.Tree.Nodes)
 	}
 	return machines.Leftovers{}, nil

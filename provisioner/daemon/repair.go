@@ -16,13 +16,13 @@ var errUnfinished = errors.New("is unfinished")
 
 // repairPlan returns the plan of an automatic request, and whether it repairs a node that a config has broken. Such a
 // plan continues the rollout that has failed.
-func (d *Daemon) repairPlan(ctx context.Context, r web.UpgradeRequest) (upgrade.Plan, bool) {
+func (ro *rolloutRunner) repairPlan(ctx context.Context, r web.UpgradeRequest) (upgrade.Plan, bool) {
 	if !r.Config {
 		return upgrade.Plan{}, false
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	op, err := d.planRollout(ctx, web.UpgradeRequest{Cluster: r.Cluster, Config: true}, "", true)
+	op, err := ro.planRollout(ctx, web.UpgradeRequest{Cluster: r.Cluster, Config: true}, "", true)
 	if err != nil {
 		return upgrade.Plan{}, false
 	}
@@ -32,16 +32,16 @@ func (d *Daemon) repairPlan(ctx context.Context, r web.UpgradeRequest) (upgrade.
 // isCorrected reports whether a commit has withdrawn the change of a failed job while that still waited for its node. A
 // suspension would wait for a commit that has been made already (I19).
 func (o *rolloutOp) isCorrected() bool {
-	g := o.d.newestGeneration()
+	g := o.rollouts.inventory.newestGeneration()
 	defer g.Pin()()
-	run, err := o.d.lastRun(o.plan.Cluster)
+	run, err := lastRun(o.rollouts.opts.Store, o.plan.Cluster)
 	// An exec: patch may print anything, so another config alone proves no correction. The ID of a folder leaves out its patches.
-	reloaded := g.Commit == nil && o.d.countReloads() != o.reloads
+	reloaded := g.Commit == nil && o.rollouts.inventory.countReloads() != o.reloads
 	edited := g.ID != o.generation || reloaded || o.plan.Withdrawn != "" || slices.ContainsFunc(o.result.Nodes, wasEndedByRevert)
 	if err != nil || !run.Follows || o.request.Config && !edited {
 		return false
 	}
-	return o.d.hasWithdrawn(g, o.plan.Cluster, stoppedPlan(o.plan).narrowToFailed(o.result.Nodes), true) || o.d.isWithdrawnRun(g, run)
+	return o.rollouts.suspender.hasWithdrawn(g, o.plan.Cluster, stoppedPlan(o.plan).narrowToFailed(o.result.Nodes), true) || o.rollouts.suspender.isWithdrawnRun(g, run)
 }
 
 func wasEndedByRevert(r upgrade.Record) bool {

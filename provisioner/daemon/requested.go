@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"sync"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -35,37 +37,68 @@ type requestedUpgrade struct {
 	working   bool    // the request of a person is being executed
 }
 
-// loadRequested takes the requested upgrades of this site from the state.
-func (d *Daemon) loadRequested() {
-	requested, err := d.openRequests()
-	if err != nil {
-		d.opts.Log.Error("interrupted rollouts could not be read and will not be resumed", "error", err)
+// rolloutQueue has the rollouts that the daemon has to start or continue, one for each cluster.
+type rolloutQueue struct {
+	*environment
+	inventory   *inventorySync
+	jobs        *jobTable
+	comparisons *comparisonCache
+	events      *eventLog
+
+	// mu also guards the fields of the requests that change.
+	mu        sync.Mutex
+	requested map[string]*requestedUpgrade // by cluster
+}
+
+// findRequest returns nil if the cluster has none.
+func (q *rolloutQueue) findRequest(cluster string) *requestedUpgrade {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.requested[cluster]
+}
+
+// copyRequests returns the requests as they are now, by cluster.
+func (q *rolloutQueue) copyRequests() map[string]*requestedUpgrade {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	copies := make(map[string]*requestedUpgrade, len(q.requested))
+	for cluster, r := range q.requested {
+		copies[cluster] = new(*r)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.requested = map[string]*requestedUpgrade{}
-	maps.Copy(d.requested, requested)
+	return copies
+}
+
+// loadRequested takes the requested upgrades of this site from the state.
+func (q *rolloutQueue) loadRequested() {
+	requested, err := q.openRequests()
+	if err != nil {
+		q.opts.Log.Error("interrupted rollouts could not be read and will not be resumed", "error", err)
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.requested = map[string]*requestedUpgrade{}
+	maps.Copy(q.requested, requested)
 }
 
 // openRequests reads the requested upgrades of this site. If one cannot be read, a person must request it
 // again. It removes those whose upgrade has ended, because a command may have finished or abandoned it
 // while no daemon ran.
-func (d *Daemon) openRequests() (map[string]*requestedUpgrade, error) {
-	all, failures := d.opts.Store.Clusters()
+func (q *rolloutQueue) openRequests() (map[string]*requestedUpgrade, error) {
+	all, failures := q.opts.Store.Clusters()
 	requested := map[string]*requestedUpgrade{}
 	for _, c := range all {
-		text := c.Requested[d.opts.Site]
+		text := c.Requested[q.opts.Site]
 		if text == nil {
 			continue
 		}
 		r := &requestedUpgrade{clusterID: c.ID}
 		var run upgrade.Run
-		_, err := d.opts.Store.UpgradeRun(c.Name, &run)
+		_, err := q.opts.Store.UpgradeRun(c.Name, &run)
 		switch err = errors.Join(err, json.Unmarshal(text, r)); {
 		case err != nil:
-			d.opts.Log.Error("an interrupted rollout could not be read and will not be resumed", "cluster", c.Name, "error", err)
+			q.opts.Log.Error("an interrupted rollout could not be read and will not be resumed", "cluster", c.Name, "error", err)
 		case run.ID == r.Run && !run.Finished.IsZero():
-			failures = errors.Join(failures, d.storeRequest(c.ID, nil))
+			failures = errors.Join(failures, q.storeRequest(c.ID, nil))
 		default:
 			r.Request.Cluster, requested[c.Name] = c.Name, r
 		}
@@ -74,73 +107,95 @@ func (d *Daemon) openRequests() (map[string]*requestedUpgrade, error) {
 }
 
 // storeRequest replaces the requested upgrade of this site in a cluster's record. nil deletes it.
-func (d *Daemon) storeRequest(clusterID string, text json.RawMessage) error {
-	_, err := d.opts.Store.UpdateCluster(clusterID, func(c *record.Cluster) { c.SetRequested(d.opts.Site, text) })
+func (q *rolloutQueue) storeRequest(clusterID string, text json.RawMessage) error {
+	_, err := q.opts.Store.UpdateCluster(clusterID, func(c *record.Cluster) { c.SetRequested(q.opts.Site, text) })
 	return err
 }
 
 // forgetRequested leaves all upgrades to the controller that leads the site.
-func (d *Daemon) forgetRequested() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.leading == nil {
-		d.requested = map[string]*requestedUpgrade{}
-	}
+func (q *rolloutQueue) forgetRequested() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.requested = map[string]*requestedUpgrade{}
 }
 
 // saveRequested stores a requested upgrade. The upgrade then continues until
 // it has ended, even if this process dies.
-func (d *Daemon) saveRequested(r *requestedUpgrade) error {
+func (q *rolloutQueue) saveRequested(r *requestedUpgrade) error {
 	text, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	g := d.newestGeneration()
+	g := q.inventory.newestGeneration()
 	defer g.Pin()()
-	c, err := d.registry(g).Update(r.Request.Cluster, func(c *record.Cluster) { c.SetRequested(d.opts.Site, text) })
+	c, err := q.registry(g).Update(r.Request.Cluster, func(c *record.Cluster) { c.SetRequested(q.opts.Site, text) })
 	if err != nil {
 		return err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	r.clusterID, d.requested[r.Request.Cluster] = c.ID, r
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	r.clusterID, q.requested[r.Request.Cluster] = c.ID, r
 	return nil
 }
 
 // dropRequested removes the requested upgrade of a cluster, if there is one. Only a person can continue
 // it then.
-func (d *Daemon) dropRequested(cluster string) error {
-	d.mu.Lock()
+func (q *rolloutQueue) dropRequested(cluster string) error {
+	q.mu.Lock()
 	var id string
-	if r := d.requested[cluster]; r != nil {
+	if r := q.requested[cluster]; r != nil {
 		id = r.clusterID
 	}
-	delete(d.requested, cluster)
-	d.changes[cluster]++
-	d.mu.Unlock()
+	delete(q.requested, cluster)
+	q.comparisons.compareSoon(cluster)
+	q.mu.Unlock()
 	if id == "" {
 		return nil
 	}
-	return d.storeRequest(id, nil)
+	return q.storeRequest(id, nil)
 }
 
 // saveRun stores the ID of an upgrade that has begun. Another process recognises the upgrade by it.
-func (d *Daemon) saveRun(r *requestedUpgrade, run string) error {
-	d.mu.Lock()
+func (q *rolloutQueue) saveRun(r *requestedUpgrade, run string) error {
+	q.mu.Lock()
 	r.Run = run
 	if r.waits == waitsForWindow {
 		r.waits = ""
 	}
-	d.mu.Unlock()
-	if !d.isRequested(r) {
+	q.mu.Unlock()
+	if !q.isRequested(r) {
 		return nil
 	}
-	return d.saveRequested(r)
+	return q.saveRequested(r)
 }
 
 // isRequested returns false if a person has stopped the upgrade meanwhile.
-func (d *Daemon) isRequested(r *requestedUpgrade) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.requested[r.Request.Cluster] == r
+func (q *rolloutQueue) isRequested(r *requestedUpgrade) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.requested[r.Request.Cluster] == r
+}
+
+// renameRequested keeps each waiting rollout with its cluster.
+func (q *rolloutQueue) renameRequested(g source.Generation) error {
+	records, err := q.registry(g).All()
+	if err != nil {
+		return err
+	}
+	names := namesByID(records)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	moved := map[string]*requestedUpgrade{}
+	for name, r := range q.requested {
+		if names[r.clusterID] == name {
+			continue
+		}
+		delete(q.requested, name)
+		if to := names[r.clusterID]; to != "" {
+			moved[to] = &requestedUpgrade{Request: r.Request, By: r.By, Automatic: r.Automatic, Run: r.Run, Confirmed: r.Confirmed, clusterID: r.clusterID}
+			moved[to].Request.Cluster = to
+		}
+	}
+	maps.Copy(q.requested, moved)
+	return nil
 }

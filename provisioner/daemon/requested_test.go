@@ -158,7 +158,7 @@ func newUpgrading(t *testing.T, state *store.Store, run func(context.Context) er
 	h := &upgrading{fakeHost: &fakeHost{state: state}, run: run, talos: map[string]string{}}
 	d := newDaemon(t, h.fakeHost)
 	d.host = adaptHost(h)
-	d.settings.AutoUpgrade = true
+	d.settings.value.AutoUpgrade = true
 	return h, d
 }
 
@@ -172,10 +172,8 @@ func seen(t *testing.T, h *upgrading) {
 }
 
 // hasUpgrade reports whether the cluster has a requested or an active upgrade.
-func (d *Daemon) hasUpgrade(cluster string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.requested[cluster] != nil || hasActive[*rolloutOp](d, cluster)
+func hasUpgrade(d *Daemon, cluster string) bool {
+	return d.queue.findRequest(cluster) != nil || hasActive[*rolloutOp](d.jobs, cluster)
 }
 
 // told returns the events about the cluster.
@@ -191,7 +189,7 @@ func told(t *testing.T, d *Daemon) (events []store.Event) {
 }
 
 func ended(d *Daemon) func() bool {
-	return func() bool { return !d.hasUpgrade("demo") }
+	return func() bool { return !hasUpgrade(d, "demo") }
 }
 
 func TestACommitWithAnotherVersionUpgradesTheCluster(t *testing.T) {
@@ -263,12 +261,12 @@ func TestNodesThatWereLeftBehindCatchUp(t *testing.T) {
 	h, d := newUpgrading(t, openState(t), done)
 	h.held = "node-2"
 	start(t, d, versions("g1", "v1.14.1", "v1.14.1")) // no commit follows
-	until(t, "the held node to block", func() bool { return strings.Contains(d.blockedUpgrades()["demo"], "node-2: mei holds it") })
+	until(t, "the held node to block", func() bool { return strings.Contains(d.queue.blockedUpgrades()["demo"], "node-2: mei holds it") })
 	if !slices.ContainsFunc(d.Health(t.Context()), func(c web.Check) bool { return c.Warns && strings.Contains(c.What, "provision release") }) {
 		t.Errorf("no warning has the remedy: %+v", d.Health(t.Context()))
 	}
 	h.set(func() { h.held = "" })
-	d.retryUpgrades()
+	d.queue.retryUpgrades()
 	until(t, "both upgrades", func() bool { return h.executed() == "demo[] continue=false; demo[] continue=false" && ended(d)() })
 	if past, err := d.History(t.Context(), "demo"); err != nil || len(past) != 1 { // both have the same ID here
 		t.Errorf("the history has %+v, %v", past, err)
@@ -288,7 +286,7 @@ func TestAnOwedStepAfterDoesNotWaitForTheWindow(t *testing.T) {
 		t.Fatalf("executed outside the window: %s", got)
 	}
 	h.set(func() { h.owed = []upgrade.BegunHook{{Hook: "backups"}} })
-	d.retryUpgrades()
+	d.queue.retryUpgrades()
 	until(t, "the step", func() bool { return h.executed() != "" })
 }
 
@@ -298,12 +296,12 @@ func TestABlockedUpgradeIsNotBegunAgainWhileItsCheckFails(t *testing.T) {
 	h.findings = []upgrade.Finding{{Code: upgrade.CodeCheckFailed, Blocks: upgrade.ScopeNote, Text: "ceph is sick"}}
 	start(t, d, versions("g1", "v1.14.1"))
 	until(t, "the second look", func() bool {
-		d.retryUpgrades()
-		return strings.Contains(d.blockedUpgrades()["demo"], "ceph is sick")
+		d.queue.retryUpgrades()
+		return strings.Contains(d.queue.blockedUpgrades()["demo"], "ceph is sick")
 	})
 	h.set(func() { h.findings, h.run = nil, done })
 	until(t, "the upgrade", func() bool {
-		d.retryUpgrades()
+		d.queue.retryUpgrades()
 		return ended(d)()
 	})
 	if got := h.executed(); got != "demo[] continue=false; demo[] continue=true" {
@@ -331,7 +329,7 @@ func TestNodesThatAreAheadAreNamedAndDoNotDelayKubernetes(t *testing.T) {
 	g := versions("g1", "v1.13.9", "v1.13.9")
 	g.Tree.Nodes[0].KubernetesVersion, g.Tree.Nodes[1].KubernetesVersion = "v1.35.2", "v1.35.2"
 	start(t, d, g)
-	until(t, "the node that is ahead to be named", func() bool { return strings.Contains(d.blockedUpgrades()["demo"], "node-2: it is ahead") })
+	until(t, "the node that is ahead to be named", func() bool { return strings.Contains(d.queue.blockedUpgrades()["demo"], "node-2: it is ahead") })
 	if got := h.executed(); got != "demo[] continue=false kubernetes" || h.requests[0].Manifests != "apply" {
 		t.Errorf("upgraded %+v", h.requests)
 	}
@@ -357,8 +355,8 @@ func TestAPanicFailsItsUpgradeAndTheDaemonKeepsLeading(t *testing.T) {
 	t.Parallel()
 	_, d := newUpgrading(t, openState(t), func(context.Context) error { panic("out of range") })
 	start(t, d, versions("g1", "v1.14.1"))
-	until(t, "the failure", func() bool { return strings.Contains(d.blockedUpgrades()["demo"], "out of range") })
-	if _, err := d.leader(); err != nil {
+	until(t, "the failure", func() bool { return strings.Contains(d.queue.blockedUpgrades()["demo"], "out of range") })
+	if _, err := d.leadership.leader(); err != nil {
 		t.Error(err)
 	}
 }
@@ -378,7 +376,7 @@ func TestAControllerWithoutALinkGivesUpTheLeadUntilItIsBack(t *testing.T) {
 	until(t, "the daemon to stand by", func() bool { return strings.Contains(d.Standing(), "eth1 has no link") })
 	unplugged.Store(false)
 	until(t, "the daemon to lead", func() bool {
-		_, err := d.leader()
+		_, err := d.leadership.leader()
 		return err == nil
 	})
 }
@@ -413,14 +411,14 @@ func TestAnUpgradeThatAPersonStoppedStaysSo(t *testing.T) {
 	before := len(told(t, d))
 	start(t, d, versions("g2", "v1.14.1"))
 	until(t, "the daemon to say why it does nothing", func() bool { return len(told(t, d)) > before })
-	if d.hasUpgrade("demo") || h.executed() != "" {
+	if hasUpgrade(d, "demo") || h.executed() != "" {
 		t.Error("a daemon that is started anew goes on with it")
 	}
 	if _, err := d.Resume(t.Context(), "demo"); err != nil {
 		t.Fatal(err)
 	}
 	until(t, "the daemon to name the command that continues it", func() bool {
-		return strings.Contains(d.blockedUpgrades()["demo"], "provision resume --cluster demo")
+		return strings.Contains(d.queue.blockedUpgrades()["demo"], "provision resume --cluster demo")
 	})
 }
 
@@ -445,7 +443,7 @@ func TestAnUpgradeWaitsForItsWindowAndSaysSo(t *testing.T) {
 		t.Errorf("told %+v, carried out %q", info, h.executed())
 	}
 	h.set(func() { h.opens = time.Time{} })
-	d.Set(d.settings) // the daemon tries again
+	d.Set(d.settings.get()) // the daemon tries again
 	until(t, "the upgrade", func() bool { return h.executed() == "demo[] continue=false" && ended(d)() })
 }
 
@@ -458,7 +456,7 @@ func TestAnUpgradeThatIsNotFitIsTriedAgainAndAFailedOneIsNot(t *testing.T) {
 	until(t, "the first try", func() bool { return h.executed() != "" })
 	h.set(func() { h.run = func(context.Context) error { return errors.Join(upgrade.ErrFailed) } })
 	until(t, "the second, which fails and is left to a person", func() bool {
-		d.retryUpgrades()
+		d.queue.retryUpgrades()
 		return len(told(t, d)) == 4
 	})
 	events := make([]string, 0, 4)

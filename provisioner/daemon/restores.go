@@ -22,23 +22,23 @@ type restoreHost interface {
 
 // restoreOp is the operation of an etcd restore. Only a request leads here: the daemon neither starts nor continues one.
 type restoreOp struct {
-	d       *Daemon
+	manual  *manualJobs
 	by      string
 	restore *cluster.Restore
 	plan    web.RestorePlan
 }
 
-var restoreJobs = manualJob[web.RestoreRequest, *restoreOp, web.RestoreInfo]{(*Daemon).newRestore, (*job).restoreInfo}
+var restoreJobs = manualJob[web.RestoreRequest, *restoreOp, web.RestoreInfo]{(*manualJobs).newRestore, (*job).restoreInfo}
 
-func (d *Daemon) newRestore(ctx context.Context, r web.RestoreRequest, by string) (*restoreOp, error) {
-	work, err := d.host.Restore(ctx, r, by, d.pinned(ctx), d.published)
+func (mj *manualJobs) newRestore(ctx context.Context, r web.RestoreRequest, by string) (*restoreOp, error) {
+	work, err := mj.host.Restore(ctx, r, by, mj.inventory.pinned(ctx), mj.events.published)
 	if err != nil {
 		return nil, err
 	}
-	if !d.own {
-		work.Follow(d.newestGeneration)
+	if !mj.own {
+		work.Follow(mj.inventory.newestGeneration)
 	}
-	return &restoreOp{d: d, by: by, restore: work}, nil
+	return &restoreOp{manual: mj, by: by, restore: work}, nil
 }
 
 // Plan implements operation. A plan with a refusal has no digest, so no request can confirm it.
@@ -65,10 +65,7 @@ func (o *restoreOp) Run(ctx context.Context) error {
 }
 
 func (o *restoreOp) interruptAutomatic(ctx context.Context) (err error) {
-	o.d.mu.Lock()
-	others := o.d.activeJobs(o.plan.Cluster)
-	o.d.mu.Unlock()
-	for _, other := range others {
+	for _, other := range o.manual.jobs.activeJobs(o.plan.Cluster) {
 		if other.automatic {
 			err = errors.Join(err, other.interrupt(ctx))
 		}
@@ -79,22 +76,21 @@ func (o *restoreOp) interruptAutomatic(ctx context.Context) (err error) {
 // suspend keeps automatic jobs from continuing by themselves, because the restore takes back their cordons and Leases (I19). It
 // keeps an operator's suspension, which a new one would replace.
 func (o *restoreOp) suspend(context.Context) (undo func() error, err error) {
-	d := o.d
-	found, err := d.readSuspensions(d.newestGeneration())
+	found, err := o.manual.suspender.readSuspensions(o.manual.inventory.newestGeneration())
 	if err != nil || slices.ContainsFunc(found.of(o.plan.Cluster), func(s store.Suspension) bool { return s.Cause == store.SuspendedByRequest }) {
 		return func() error { return nil }, err
 	}
-	own, err := d.suspend(store.Suspension{Cluster: o.plan.Cluster, Cause: store.SuspendedByRequest, Reason: "restore of etcd", By: o.by}, stopped{})
+	own, err := o.manual.suspender.suspend(store.Suspension{Cluster: o.plan.Cluster, Cause: store.SuspendedByRequest, Reason: "restore of etcd", By: o.by}, stopped{})
 	return func() error {
-		defer d.lookAgain()
-		_, err := d.opts.Store.ReplaceSuspension(&own)
+		defer o.manual.suspender.lookAgain()
+		_, err := o.manual.opts.Store.ReplaceSuspension(&own)
 		return err
 	}, err
 }
 
 // PlanRestore implements web.Restorer.
 func (d *Daemon) PlanRestore(ctx context.Context, r web.RestoreRequest) (web.RestorePlan, error) {
-	op, busy, err := restoreJobs.plan(ctx, d, r.Cluster, r)
+	op, busy, err := restoreJobs.plan(ctx, d.manual, r.Cluster, r)
 	if err != nil {
 		return web.RestorePlan{}, err
 	}
@@ -111,7 +107,7 @@ func (d *Daemon) StartRestore(ctx context.Context, r web.RestoreRequest) (web.Re
 	if r.Digest == "" {
 		return web.RestoreInfo{}, errNoDigest()
 	}
-	return restoreJobs.start(ctx, d, r.Digest, r)
+	return restoreJobs.start(ctx, d.manual, r.Digest, r)
 }
 
 func (j *job) restoreInfo(active bool) web.RestoreInfo {
@@ -124,20 +120,23 @@ func (j *job) restoreInfo(active bool) web.RestoreInfo {
 
 // Restores implements web.Restorer.
 func (d *Daemon) Restores(context.Context) ([]web.RestoreInfo, error) {
-	return restoreJobs.list(d), nil
+	return restoreJobs.list(d.manual), nil
 }
 
 // AbandonRestore implements web.Restorer.
-func (d *Daemon) AbandonRestore(ctx context.Context, name string) (web.RestoreInfo, error) {
-	if _, err := d.leader(); err != nil {
+func (d *Daemon) AbandonRestore(ctx context.Context, name string) (info web.RestoreInfo, err error) {
+	if _, err := d.leadership.leader(); err != nil {
 		return web.RestoreInfo{}, err
 	}
-	registry := d.registry(d.newestGeneration())
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if j, active := activeJobOf[*restoreOp](d, name); active {
-		return web.RestoreInfo{}, j.busy()
-	}
+	err = excludeKind[*restoreOp](d.jobs, name, func() error {
+		info, err = d.manual.abandonRestore(ctx, name)
+		return err
+	})
+	return info, err
+}
+
+func (mj *manualJobs) abandonRestore(ctx context.Context, name string) (web.RestoreInfo, error) {
+	registry := mj.registry(mj.inventory.newestGeneration())
 	record, err := restore.Load(registry, name)
 	switch {
 	case err != nil:
@@ -147,7 +146,7 @@ func (d *Daemon) AbandonRestore(ctx context.Context, name string) (web.RestoreIn
 	}
 	event := store.Event{Time: time.Now().UTC(), Run: record.Run, Cluster: name, State: string(lifecycle.Held), Message: "the restore was abandoned by " + web.Caller(ctx)}
 	info := web.RestoreInfo{ID: record.Run, Cluster: name, Snapshot: record.Snapshot, Empty: record.Emptied(), Recovering: record.First}
-	return info, errors.Join(restore.End(registry, name), d.opts.Store.Tell(event))
+	return info, errors.Join(restore.End(registry, name), mj.opts.Store.Tell(event))
 }
 
 // StartRestore implements web.Restorer.

@@ -13,7 +13,7 @@ func TestAGuestCanNeitherStartNorAbandonARestore(t *testing.T) {
 	t.Parallel()
 	state := openState(t)
 	err := attend(t, state, &fakeHost{state: state}, Works, func(ctx context.Context, o *Own) error {
-		if err := (restore.Record{Run: "r1", First: "n1"}).Save(o.registry(o.newestGeneration()), "demo"); err != nil {
+		if err := (restore.Record{Run: "r1", First: "n1"}).Save(o.registry(o.inventory.newestGeneration()), "demo"); err != nil {
 			return err
 		}
 		guest, _ := o.Guests("demo").(web.Restorer)
@@ -40,13 +40,13 @@ func TestARestoreTakesBackOnlyItsOwnSuspension(t *testing.T) {
 	t.Parallel()
 	state := openState(t)
 	err := attend(t, state, &fakeHost{state: state}, Works, func(ctx context.Context, o *Own) error {
-		op := &restoreOp{d: o.Daemon, by: "ada", plan: web.RestorePlan{Cluster: "demo"}}
+		op := &restoreOp{manual: o.manual, by: "ada", plan: web.RestorePlan{Cluster: "demo"}}
 		for others := range 2 {
 			undo, err := op.suspend(ctx)
 			if err != nil {
 				return err
 			}
-			if o.refuseSuspended("demo") == nil {
+			if o.suspender.refuseSuspended("demo") == nil {
 				t.Error("the cluster is not suspended")
 			}
 			if err := undo(); err != nil {

@@ -15,11 +15,11 @@ import (
 
 // resumeRuns continues the unfinished runs of this site. They are from a daemon that died, or from this
 // one before the state became unavailable.
-func (d *Daemon) resumeRuns(l *leading) {
-	for _, r := range d.endDeparted(l) {
-		due := r.Daemon && !r.Stopped && !d.isBusy(r.Cluster) && !d.pauses(r.Cluster)
-		if due && (!r.Automatic || d.refuseSuspended(r.Cluster) == nil) {
-			d.resumeRun(l, r)
+func (in *installer) resumeRuns(l *leading) {
+	for _, r := range in.endDeparted(l) {
+		due := r.Daemon && !r.Stopped && !in.jobs.isBusy(r.Cluster) && !in.backoffs.pauses(r.Cluster)
+		if due && (!r.Automatic || in.suspender.refuseSuspended(r.Cluster) == nil) {
+			in.resumeRun(l, r)
 		}
 	}
 }
@@ -29,14 +29,14 @@ func (d *Daemon) resumeRuns(l *leading) {
 const resumePatience = 45 * time.Second
 
 // resumeFirst continues the interrupted runs, and returns when they have their nodes.
-func (d *Daemon) resumeFirst(l *leading) {
+func (in *installer) resumeFirst(l *leading) {
 	bounded, cancel := context.WithTimeout(l.ctx, resumePatience)
 	defer cancel()
 	planned := make(chan struct{})
 	l.jobs.Go(func() {
 		defer close(planned)
-		if d.opts.Store.Alive() == nil {
-			d.resumeRuns(l)
+		if in.opts.Store.Alive() == nil {
+			in.resumeRuns(l)
 		}
 	})
 	select {
@@ -44,10 +44,7 @@ func (d *Daemon) resumeFirst(l *leading) {
 	case <-bounded.Done():
 		return
 	}
-	d.mu.Lock()
-	runs := activeJobsOf[*installOp](d)
-	d.mu.Unlock()
-	for _, j := range runs {
+	for _, j := range activeJobsOf[*installOp](in.jobs) {
 		select {
 		case <-j.adapter.enlisted:
 		case <-j.ended:
@@ -59,8 +56,9 @@ func (d *Daemon) resumeFirst(l *leading) {
 // resumeRun plans an unfinished run again and continues it. A reinstallation that had not begun is left
 // out, because the person who confirmed it may not expect it any more (I2). It has begun if the run
 // powered off the machine to wipe it.
-func (d *Daemon) resumeRun(l *leading, r store.Run) {
-	settings, g := d.current()
+func (in *installer) resumeRun(l *leading, r store.Run) {
+	settings := in.settings.get()
+	g := in.inventory.newestGeneration()
 	until, err := install.ParseGoal(r.Until)
 	if err != nil {
 		until = ""
@@ -74,17 +72,17 @@ func (d *Daemon) resumeRun(l *leading, r store.Run) {
 		AllAtOnce: r.AllAtOnce, AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: r.WipeVolumes, Continued: true,
 	}
 	var plan install.Plan
-	if request.Selected, request.Reinstall, err = nodesOf(l.controller, d.opts.Store, g.Tree, r); err == nil {
+	if request.Selected, request.Reinstall, err = nodesOf(l.controller, in.opts.Store, g.Tree, r); err == nil {
 		plan, err = l.controller.Plan(l.ctx, request)
 	}
 	if err == nil {
-		_, err = d.launch(l, plan, "this daemon, which continues it", r.Automatic, nil)
+		_, err = in.launch(l, plan, "this daemon, which continues it", r.Automatic, nil)
 	}
 	switch {
 	case err == nil:
-		d.opts.Log.Info("resuming an unfinished run", "run", r.ID, "cluster", r.Cluster)
+		in.opts.Log.Info("resuming an unfinished run", "run", r.ID, "cluster", r.Cluster)
 	case l.ctx.Err() == nil && !errors.Is(err, web.ErrBusy):
-		d.opts.Log.Error("an unfinished run could not be resumed; retrying", "run", r.ID, "cluster", r.Cluster, "error", err)
+		in.opts.Log.Error("an unfinished run could not be resumed; retrying", "run", r.ID, "cluster", r.Cluster, "error", err)
 	}
 }
 

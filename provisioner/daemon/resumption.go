@@ -22,14 +22,14 @@ import (
 
 // noteStart stores the request of a rollout for `provision resume`.
 func (o *rolloutOp) noteStart() error {
-	described, g := o.describePlan(), o.d.newestGeneration()
+	described, g := o.describePlan(), o.rollouts.inventory.newestGeneration()
 	defer g.Pin()()
 	request, err := json.Marshal(o.request)
 	if err != nil || described.refused || len(nodesIn(g, o.plan.Cluster)) == 0 {
 		return err
 	}
-	commits := o.d.findCause(o.plan.Cluster, g)
-	_, err = o.d.registry(g).Update(o.plan.Cluster, func(c *record.Cluster) {
+	commits := o.rollouts.comparisons.findCause(o.plan.Cluster, g)
+	_, err = o.rollouts.registry(g).Update(o.plan.Cluster, func(c *record.Cluster) {
 		c.Started = &record.StartedRollout{Run: described.past.ID, Request: request, Automatic: o.automatic, Commits: commits}
 		if c.Revert != nil && o.plan.Software == upgrade.SoftwareTalos && c.Revert.Version == o.plan.Target.String() {
 			c.Revert = nil // the version is wanted again
@@ -40,10 +40,10 @@ func (o *rolloutOp) noteStart() error {
 
 // PlanResume implements web.Resumer.
 func (d *Daemon) PlanResume(ctx context.Context, cluster string) (plan web.Resumption, err error) {
-	g := d.newestGeneration()
+	g := d.inventory.newestGeneration()
 	defer g.Pin()()
-	plan, errJob := d.findNodeJob(ctx, cluster)
-	run, errRun := d.lastRun(cluster)
+	plan, errJob := d.manual.findNodeJob(ctx, cluster)
+	run, errRun := lastRun(d.opts.Store, cluster)
 	if err := errors.Join(errJob, errRun); err != nil {
 		return plan, err
 	}
@@ -56,11 +56,11 @@ func (d *Daemon) PlanResume(ctx context.Context, cluster string) (plan web.Resum
 
 // planContinuation says how the installation and the rollout of a cluster go on.
 func (d *Daemon) planContinuation(ctx context.Context, g source.Generation, cluster string) (plan web.Resumption, err error) {
-	run, err := d.lastRun(cluster)
-	if plan.Continues = d.ownsRun(run); err != nil || len(nodesIn(g, cluster)) == 0 || plan.Continues {
+	run, err := lastRun(d.opts.Store, cluster)
+	if plan.Continues = d.rollouts.ownsRun(run); err != nil || len(nodesIn(g, cluster)) == 0 || plan.Continues {
 		return plan, err
 	}
-	if plan.Install, err = d.stoppedInstall(g, cluster); err != nil {
+	if plan.Install, err = d.installer.stoppedInstall(g, cluster); err != nil {
 		return plan, err
 	}
 	c, err := d.registry(g).Find(cluster)
@@ -74,7 +74,7 @@ func (d *Daemon) planContinuation(ctx context.Context, g source.Generation, clus
 		}
 	}
 	request.Cluster, request.OutsideWindow, request.Continue = cluster, false, false
-	withdrawn := d.isWithdrawnRun(g, run)
+	withdrawn := d.suspender.isWithdrawnRun(g, run)
 	switch {
 	case withdrawn && !run.Withdrawn:
 		plan.Withdrawn = true
@@ -86,7 +86,7 @@ func (d *Daemon) planContinuation(ctx context.Context, g source.Generation, clus
 			request = web.UpgradeRequest{Cluster: cluster, Config: true}
 		}
 		request.Retry, plan.Rollout = true, &request
-	case d.isBlockedBy(cluster, upgrade.CodeConfigUndone): // another rollout has replaced the records
+	case d.comparisons.isBlockedBy(cluster, upgrade.CodeConfigUndone): // another rollout has replaced the records
 		plan.Rollout = &web.UpgradeRequest{Cluster: cluster, Config: true, Retry: true}
 	case started.Run != run.ID && !started.Automatic && d.wasStoppedEarly(ctx, cluster, started.Run):
 		plan.Rollout = &request
@@ -109,13 +109,13 @@ func checkStoredSelection(tree *inventory.Tree, r web.UpgradeRequest) error {
 }
 
 // stoppedInstall returns the request for those nodes of a stopped installation that the inventory still has, or nil.
-func (d *Daemon) stoppedInstall(g source.Generation, cluster string) (*web.RunRequest, error) {
-	runs, err := d.opts.Store.Runs()
-	i := slices.IndexFunc(runs, func(r store.Run) bool { return r.Cluster == cluster && r.Stopped && r.Site == d.opts.Site })
+func (in *installer) stoppedInstall(g source.Generation, cluster string) (*web.RunRequest, error) {
+	runs, err := in.opts.Store.Runs()
+	i := slices.IndexFunc(runs, func(r store.Run) bool { return r.Cluster == cluster && r.Stopped && r.Site == in.opts.Site })
 	if err != nil || i < 0 {
 		return nil, err
 	}
-	known, err := machines.Load(d.opts.Store)
+	known, err := machines.Load(in.opts.Store)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (d *Daemon) stoppedInstall(g source.Generation, cluster string) (*web.RunRe
 		return nil, nil
 	}
 	request := &web.RunRequest{Until: runs[i].Until, MaxFailures: runs[i].MaxFailures}
-	c, err := d.registry(g).Find(cluster)
+	c, err := in.registry(g).Find(cluster)
 	if err == nil && c.Job != nil && c.Job.Run == runs[i].ID {
 		err = json.Unmarshal(c.Job.Request, request)
 	}
@@ -168,28 +168,20 @@ func continuationOf(run storedRun, request web.UpgradeRequest, stored bool) web.
 	return request
 }
 
-func (d *Daemon) isBlockedBy(cluster string, code upgrade.Code) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return slices.ContainsFunc(d.comparisons[cluster].Rollouts, func(r web.Rollout) bool {
-		return slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return o.Code == string(code) })
-	})
-}
-
 // wasStoppedEarly reports whether the newest job is a rollout that was stopped before its first node, and is still suspended.
 func (d *Daemon) wasStoppedEarly(ctx context.Context, cluster, id string) bool {
-	history, err := d.History(ctx, cluster)
-	return err == nil && len(history) > 0 && history[0].ID == id && history[0].Outcome == store.PastStopped && d.refuseSuspended(cluster) != nil
+	history, err := d.history.listHistory(cluster)
+	return err == nil && len(history) > 0 && history[0].ID == id && history[0].Outcome == store.PastStopped && d.suspender.refuseSuspended(cluster) != nil
 }
 
 // wasApproved reports whether the cluster's last rollout is incomplete, its request is known, and its approval has every
 // change of a plan (I18).
-func (d *Daemon) wasApproved(plan upgrade.Plan) bool {
-	run, err := d.lastRun(plan.Cluster)
+func (ro *rolloutRunner) wasApproved(plan upgrade.Plan) bool {
+	run, err := lastRun(ro.opts.Store, plan.Cluster)
 	if err != nil || !run.incomplete() || run.Approved == nil || run.Software != plan.Software || run.Target != plan.Target {
 		return false
 	}
-	if c, err := d.registry(d.newestGeneration()).Find(plan.Cluster); err != nil || c.Started == nil || c.Started.Run != run.ID {
+	if c, err := ro.registry(ro.inventory.newestGeneration()).Find(plan.Cluster); err != nil || c.Started == nil || c.Started.Run != run.ID {
 		return false
 	}
 	return !slices.ContainsFunc(plan.Approval().Machines, func(m approval.Machine) bool {
@@ -200,11 +192,11 @@ func (d *Daemon) wasApproved(plan upgrade.Plan) bool {
 
 // CleanUp implements web.Resumer.
 func (d *Daemon) CleanUp(ctx context.Context, cluster string) (web.Cleanup, error) {
-	g := d.newestGeneration()
+	g := d.inventory.newestGeneration()
 	defer g.Pin()()
 	if len(nodesIn(g, cluster)) == 0 {
 		return web.Cleanup{}, refuseCluster(cluster)
 	}
-	defer d.compareSoon(cluster)
-	return d.cleanUp(ctx, g, cluster, true)
+	defer d.comparisons.compareSoon(cluster)
+	return d.rollouts.cleanUp(ctx, g, cluster, true)
 }

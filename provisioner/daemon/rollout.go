@@ -15,12 +15,28 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
+// rolloutRunner plans and describes rollouts, and cleans up after them.
+type rolloutRunner struct {
+	*environment
+	settings    *liveSettings
+	inventory   *inventorySync
+	leadership  *siteLeadership
+	jobs        *jobTable
+	comparisons *comparisonCache
+	events      *eventLog
+	queue       *rolloutQueue
+	suspender   *suspender
+	runner      *jobRunner
+	// cleaning keeps `provision resume` and the daemon from cleaning up after a rollout at the same time.
+	cleaning chan struct{}
+}
+
 // rolloutOp is the operation of an upgrade, a config change or a reboot.
 type rolloutOp struct {
-	d       *Daemon
-	by      string
-	upgrade wholeUpgrade
-	request web.UpgradeRequest
+	rollouts *rolloutRunner
+	by       string
+	upgrade  wholeUpgrade
+	request  web.UpgradeRequest
 	// generation is the ID of the inventory that it is planned with.
 	generation string
 	// reloads is the count of the daemon at that time.
@@ -35,21 +51,21 @@ type rolloutOp struct {
 }
 
 // newRollout plans nothing yet. The files of its generation stay until ctx ends.
-func (d *Daemon) newRollout(ctx context.Context, r web.UpgradeRequest, by string, automatic bool) (*rolloutOp, error) {
-	l, err := d.leader()
+func (ro *rolloutRunner) newRollout(ctx context.Context, r web.UpgradeRequest, by string, automatic bool) (*rolloutOp, error) {
+	l, err := ro.leadership.leader()
 	if err != nil {
 		return nil, err
 	}
-	g := d.pinned(ctx)
-	u, err := d.newUpgrade(ctx, l, r, g)
+	g := ro.inventory.pinned(ctx)
+	u, err := ro.newUpgrade(ctx, l, r, g)
 	if err != nil {
 		return nil, err
 	}
-	if !d.own { // a command has one generation, so its upgrade reads the folder
-		u.Follow(d.newestGeneration, automatic)
+	if !ro.own { // a command has one generation, so its upgrade reads the folder
+		u.Follow(ro.inventory.newestGeneration, automatic)
 	}
 	r.Digest = ""
-	return &rolloutOp{d: d, by: by, upgrade: u, request: r, generation: g.ID, reloads: d.countReloads(), automatic: automatic}, nil
+	return &rolloutOp{rollouts: ro, by: by, upgrade: u, request: r, generation: g.ID, reloads: ro.inventory.countReloads(), automatic: automatic}, nil
 }
 
 // Plan implements operation.
@@ -58,7 +74,7 @@ func (o *rolloutOp) Plan(ctx context.Context) (p planned, err error) {
 		if o.plan, err = o.upgrade.Plan(ctx); err != nil {
 			return p, err
 		}
-		if o.stored, err = o.d.readRollout(o.plan.Cluster, o.plan.Continues); err != nil {
+		if o.stored, err = readRollout(o.rollouts.opts.Store, o.plan.Cluster, o.plan.Continues); err != nil {
 			return p, err
 		}
 		o.isPlanned = true
@@ -90,19 +106,19 @@ func (o *rolloutOp) Run(ctx context.Context) error {
 	if err == nil {
 		o.result, err = o.upgrade.Run(ctx, o.plan)
 	}
-	if stored, errRead := o.d.readRollout(o.plan.Cluster, o.upgrade.RunID()); errRead != nil {
-		o.d.opts.Log.Warn("the history may miscount the nodes of a rollout", "cluster", o.plan.Cluster, "error", errRead)
+	if stored, errRead := readRollout(o.rollouts.opts.Store, o.plan.Cluster, o.upgrade.RunID()); errRead != nil {
+		o.rollouts.opts.Log.Warn("the history may miscount the nodes of a rollout", "cluster", o.plan.Cluster, "error", errRead)
 	} else {
 		o.stored = stored
 	}
 	if errors.Is(err, upgrade.ErrFailed) && !o.isCorrected() {
-		o.d.suspendForFailure(o.describePlan(), o.result.Nodes)
+		o.rollouts.suspender.suspendForFailure(o.describePlan(), o.result.Nodes)
 	}
 	return err
 }
 
 // recordStop implements resumable.
-func (o *rolloutOp) recordStop() error { return o.d.dropRequested(o.plan.Cluster) }
+func (o *rolloutOp) recordStop() error { return o.rollouts.queue.dropRequested(o.plan.Cluster) }
 
 // summarize implements resumable. A rollout that is continued becomes a job with the same ID.
 func (o *rolloutOp) summarize(past *store.Past, _ bool) bool {
@@ -116,8 +132,8 @@ type follower interface {
 }
 
 // planRollout makes and plans a rollout that the daemon continues or begins by itself.
-func (d *Daemon) planRollout(ctx context.Context, r web.UpgradeRequest, by string, automatic bool) (*rolloutOp, error) {
-	op, err := d.newRollout(ctx, r, by, automatic)
+func (ro *rolloutRunner) planRollout(ctx context.Context, r web.UpgradeRequest, by string, automatic bool) (*rolloutOp, error) {
+	op, err := ro.newRollout(ctx, r, by, automatic)
 	if err == nil {
 		_, err = op.Plan(ctx)
 	}

@@ -14,16 +14,14 @@ import (
 // Runs returns the active runs of the site, and the newest ended run of each cluster, with the newest
 // first. They include runs of earlier daemons.
 func (d *Daemon) Runs(context.Context) ([]web.RunInfo, error) {
-	d.mu.Lock()
-	jobs := jobsOf[*installOp](d)
-	d.mu.Unlock()
+	jobs := jobsOf[*installOp](d.jobs)
 	stored, err := d.opts.Store.Runs()
 	if err != nil {
 		return nil, err
 	}
 	infos := make([]web.RunInfo, 0, len(jobs)+len(stored))
 	for _, j := range jobs {
-		info, err := d.info(j)
+		info, err := d.installer.info(j)
 		if err != nil {
 			return nil, err
 		}
@@ -38,7 +36,7 @@ func (d *Daemon) Runs(context.Context) ([]web.RunInfo, error) {
 		if !r.Daemon || r.Site != d.opts.Site {
 			continue
 		}
-		info, err := d.storedInfo(r)
+		info, err := d.installer.storedInfo(r)
 		if err != nil {
 			return nil, err
 		}
@@ -49,12 +47,12 @@ func (d *Daemon) Runs(context.Context) ([]web.RunInfo, error) {
 }
 
 // storedInfo describes a run of another process, which may be dead or may lead the site now.
-func (d *Daemon) storedInfo(r store.Run) (web.RunInfo, error) {
+func (in *installer) storedInfo(r store.Run) (web.RunInfo, error) {
 	info := web.RunInfo{
 		ID: r.ID, Cluster: r.Cluster, Started: r.Started, Finished: r.Finished, Site: r.Site, Until: r.Until, MaxFailures: r.MaxFailures,
 		Stopped: r.Stopped, Nodes: len(r.Nodes), States: map[string]int{},
 	}
-	records, err := d.opts.Store.Nodes(r.Cluster)
+	records, err := in.opts.Store.Nodes(r.Cluster)
 	if err != nil {
 		return info, err
 	}
@@ -89,13 +87,13 @@ func (d *Daemon) storedInfo(r store.Run) (web.RunInfo, error) {
 }
 
 // info describes a run of this process.
-func (d *Daemon) info(j typedJob[*installOp]) (web.RunInfo, error) {
+func (in *installer) info(j typedJob[*installOp]) (web.RunInfo, error) {
 	info := web.RunInfo{
-		ID: j.past.ID, Cluster: j.past.Cluster, Started: j.past.Started, Site: d.opts.Site, By: j.past.By, After: j.after,
+		ID: j.past.ID, Cluster: j.past.Cluster, Started: j.past.Started, Site: in.opts.Site, By: j.past.By, After: j.after,
 		Nodes: len(j.nodes), States: map[string]int{},
 	}
 	if j.active() {
-		records, err := d.opts.Store.Nodes(j.past.Cluster)
+		records, err := in.opts.Store.Nodes(j.past.Cluster)
 		for _, n := range records {
 			if n.Run == j.past.ID {
 				info.States[n.State]++
@@ -103,10 +101,8 @@ func (d *Daemon) info(j typedJob[*installOp]) (web.RunInfo, error) {
 		}
 		return info, err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	summary := j.adapter.summary
-	info.Finished, info.Stopped, info.Summary = j.past.Finished, j.adapter.stopped, summaryOf(j.past.ID, summary)
+	info.Finished, info.Stopped, info.Summary = j.finished, j.adapter.stopped.Load(), summaryOf(j.past.ID, summary)
 	info.Error = fault.Text(j.err)
 	for _, n := range slices.Concat(summary.Done, summary.Failed, summary.Held, summary.Unfinished) {
 		info.States[n.State]++

@@ -6,18 +6,34 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
+// installer plans and starts installations: those that people order, those that a commit calls for, and interrupted ones.
+type installer struct {
+	*environment
+	settings   *liveSettings
+	inventory  *inventorySync
+	leadership *siteLeadership
+	jobs       *jobTable
+	plans      *planCache
+	events     *eventLog
+	suspender  *suspender
+	runner     *jobRunner
+	// onlyPlans means that it belongs to a command that starts nothing.
+	onlyPlans bool
+	backoffs  backoffs
+}
+
 // installOp is the operation of an installation.
 type installOp struct {
-	d  *Daemon
-	l  *leading
-	by string
+	installer *installer
+	l         *leading
+	by        string
 	// request is nil unless an operator has made one.
 	request *web.RunRequest
 	// makePlan returns the plan. It is called once.
@@ -30,7 +46,7 @@ type installOp struct {
 	// enlisted is closed by the first event of the run. From then on the boot services know its nodes.
 	enlisted     chan struct{}
 	enlistedOnce sync.Once
-	stopped      bool            // by a person; Daemon.mu guards it
+	stopped      atomic.Bool     // by a person
 	summary      install.Summary // valid when the job has ended
 }
 
@@ -70,12 +86,11 @@ func (o *installOp) execute(ctx context.Context) (err error) {
 	if err := o.storeRequest(); err != nil {
 		return err
 	}
-	d := o.d
-	d.pace.Forget(o.plan.Cluster) // an interruption is no part of the time that a machine needs
-	if err := d.host.Prepare(ctx, o.plan); err != nil {
+	o.installer.events.pace.Forget(o.plan.Cluster) // an interruption is no part of the time that a machine needs
+	if err := o.installer.host.Prepare(ctx, o.plan); err != nil {
 		return err
 	}
-	if err := d.opts.Store.SetMarks(o.marks); err != nil {
+	if err := o.installer.opts.Store.SetMarks(o.marks); err != nil {
 		return err
 	}
 	o.summary, err = o.l.controller.Run(ctx, o.plan)
@@ -84,15 +99,15 @@ func (o *installOp) execute(ctx context.Context) (err error) {
 
 // settle decides whether and when the run is continued. failed is false if it was only interrupted.
 func (o *installOp) settle(err error, failed bool) {
-	d, log := o.d, o.d.opts.Log.With("run", o.plan.RunID(), "cluster", o.plan.Cluster)
+	log := o.installer.opts.Log.With("run", o.plan.RunID(), "cluster", o.plan.Cluster)
 	if failed {
 		log.Error("a run ended early", "error", err)
 	}
-	d.mu.Lock()
-	stopped := o.stopped
-	o.stopped = stopped || d.own && err != nil && !failed // no daemon continues the interrupted run of a command
-	d.backoffs.note(o.plan.Cluster, failed)
-	d.mu.Unlock()
+	stopped := o.stopped.Load()
+	if o.installer.own && err != nil && !failed { // no daemon continues the interrupted run of a command
+		o.stopped.Store(true)
+	}
+	o.installer.backoffs.note(o.plan.Cluster, failed)
 	if stopped { // the run may not have been in the store yet when it was stopped
 		if err := o.recordStop(); err != nil {
 			log.Error("the stop of a run could not be stored, so the daemon may resume it", "error", err)
@@ -102,14 +117,11 @@ func (o *installOp) settle(err error, failed bool) {
 
 // recordStop implements resumable. If the run is not in the store yet, or has ended there, it needs no mark.
 func (o *installOp) recordStop() error {
-	d := o.d
-	d.mu.Lock()
-	o.stopped = true
-	d.mu.Unlock()
-	if err := d.opts.Store.SetMarks(o.marks); err != nil {
+	o.stopped.Store(true)
+	if err := o.installer.opts.Store.SetMarks(o.marks); err != nil {
 		return err
 	}
-	err := d.opts.Store.StopRun(o.plan.Cluster, d.opts.Site, o.plan.RunID())
+	err := o.installer.opts.Store.StopRun(o.plan.Cluster, o.installer.opts.Site, o.plan.RunID())
 	if errors.Is(err, store.ErrNoRun) {
 		return nil
 	}
@@ -119,7 +131,7 @@ func (o *installOp) recordStop() error {
 // summarize implements resumable.
 func (o *installOp) summarize(past *store.Past, interrupted bool) bool {
 	past.Failed, past.Held = len(o.summary.Failed), len(o.summary.Held)
-	return !interrupted || o.stopped
+	return !interrupted || o.stopped.Load()
 }
 
 // newJob returns the job of the installation. ctx is that of the job.
@@ -128,11 +140,11 @@ func (o *installOp) newJob(ctx context.Context) *job {
 		op: o,
 		begun: func() {
 			if len(o.plan.Bootstrap) > 0 {
-				o.d.pinned(ctx) // a step's program runs in the checkout
+				o.installer.inventory.pinned(ctx) // a step's program runs in the checkout
 			}
 		},
 		concluded: func() {
-			o.d.published(store.Event{})
+			o.installer.events.published(store.Event{})
 			o.l.wake()
 		},
 	}
@@ -141,55 +153,41 @@ func (o *installOp) newJob(ctx context.Context) *job {
 // Start executes the plan that a person has seen and confirmed by its digest. If the plan is different
 // now, nothing is started, and the error has the new plan.
 func (d *Daemon) Start(ctx context.Context, r web.RunRequest) (web.RunInfo, error) {
-	if plan, shown := d.findPlan(r.Digest); shown && d.own { // a command shows the progress of its downloads before it shows the run
+	if plan, shown := d.plans.findPlan(r.Digest, d.inventory.newestGeneration()); shown && d.own { // a command shows the progress of its downloads before it shows the run
 		if err := cmp.Or(d.host.Prepare(ctx, plan), ctx.Err()); err != nil {
 			return web.RunInfo{}, err
 		}
 	}
-	op := &installOp{d: d, by: web.Caller(ctx), request: &r}
+	op := &installOp{installer: d.installer, by: web.Caller(ctx), request: &r}
 	op.makePlan = func(ctx context.Context) (install.Plan, error) {
-		if plan, shown := d.findPlan(r.Digest); shown {
+		if plan, shown := d.plans.findPlan(r.Digest, d.inventory.newestGeneration()); shown {
 			return plan, nil
 		}
-		plan, g, err := d.planInstall(ctx, r)
+		plan, g, err := d.installer.planInstall(ctx, r)
 		if err == nil { // the operator may confirm this one next
-			d.keepPlan(plan, g)
+			d.plans.keepPlan(plan, g)
 		}
 		return plan, err
 	}
-	j, err := d.submit(ctx, r.Digest, func(running context.Context, l *leading) (*job, error) {
+	j, err := d.runner.submit(ctx, r.Digest, func(running context.Context, l *leading) (*job, error) {
 		op.l = l
 		return op.newJob(running), nil
 	})
 	if err != nil {
 		return web.RunInfo{}, err
 	}
-	return d.info(typedJob[*installOp]{j, op})
+	return d.installer.info(typedJob[*installOp]{j, op})
 }
 
 // launch starts a run that the daemon has planned by itself.
-func (d *Daemon) launch(l *leading, plan install.Plan, by string, automatic bool, marks map[string]string) (j *job, err error) {
+func (in *installer) launch(l *leading, plan install.Plan, by string, automatic bool, marks map[string]string) (j *job, err error) {
 	ctx, cancel := context.WithCancel(l.ctx)
-	op := &installOp{d: d, l: l, by: by, marks: marks, makePlan: func(context.Context) (install.Plan, error) { return plan, nil }}
+	op := &installOp{installer: in, l: l, by: by, marks: marks, makePlan: func(context.Context) (install.Plan, error) { return plan, nil }}
 	j = op.newJob(ctx)
 	j.cancel, j.automatic = cancel, automatic
 	if j.planned, err = op.Plan(ctx); err != nil {
 		cancel()
 		return nil, err
 	}
-	return j, d.start(ctx, l, j)
-}
-
-func (d *Daemon) hasRun(cluster string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return hasActive[*installOp](d, cluster)
-}
-
-// pauses reports whether the daemon waits after a failed run before it starts another one without a
-// request.
-func (d *Daemon) pauses(cluster string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return time.Now().Before(d.backoffs[cluster].until)
+	return j, in.runner.start(ctx, l, j)
 }

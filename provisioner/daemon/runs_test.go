@@ -20,7 +20,7 @@ func TestRunsThatComeToNothingAreTriedLessAndLess(t *testing.T) {
 	before := time.Now()
 	for i := range lengths {
 		r.note("demo", true)
-		lengths[i] = r["demo"].pause
+		lengths[i] = r.byCluster["demo"].pause
 	}
 	want := [7]time.Duration{2, 4, 8, 16, 32, 60, 60}
 	for i := range want {
@@ -29,12 +29,12 @@ func TestRunsThatComeToNothingAreTriedLessAndLess(t *testing.T) {
 	if diff := cmp.Diff(want, lengths); diff != "" {
 		t.Errorf("pauses (-want +got):\n%s", diff)
 	}
-	if until := r["demo"].until; until.Sub(before) < maxRunPause || time.Until(until) > maxRunPause {
+	if until := r.byCluster["demo"].until; until.Sub(before) < maxRunPause || time.Until(until) > maxRunPause {
 		t.Errorf("rests for %s more", time.Until(until))
 	}
 	r.note("demo", false)
-	if len(r) != 0 {
-		t.Errorf("after a run that worked: %v", r)
+	if len(r.byCluster) != 0 {
+		t.Errorf("after a run that worked: %v", r.byCluster)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestARunThatCannotBeginIsNotTriedAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	until(t, "its end", func() bool { return !d.hasRun("demo") })
+	until(t, "its end", func() bool { return !hasActive[*installOp](d.jobs, "demo") })
 	d.Apply(generation("2", node("a", true), node("b", false)))
 	until(t, "a look after it", func() bool { return marks(t, host.state)["demo/b"] == markOff })
 	runs, err := d.Runs(t.Context())

@@ -21,15 +21,15 @@ import (
 )
 
 // storeRequest keeps the request of an installation, a removal or a wipe for `provision resume`.
-func storeRequest[R web.RunRequest | web.RemovalRequest | web.WipeRequest](d *Daemon, job store.Past, request R, started record.StartedJob) (err error) {
-	g := d.newestGeneration()
+func storeRequest[R web.RunRequest | web.RemovalRequest | web.WipeRequest](inv *inventorySync, job store.Past, request R, started record.StartedJob) (err error) {
+	g := inv.newestGeneration()
 	defer g.Pin()()
 	started.Run = job.ID
 	started.Request, err = json.Marshal(request)
 	if err != nil || len(nodesIn(g, job.Cluster)) == 0 {
 		return err
 	}
-	_, err = d.registry(g).Update(job.Cluster, func(c *record.Cluster) { c.Job = &started })
+	_, err = inv.registry(g).Update(job.Cluster, func(c *record.Cluster) { c.Job = &started })
 	return err
 }
 
@@ -37,14 +37,14 @@ func storeRequest[R web.RunRequest | web.RemovalRequest | web.WipeRequest](d *Da
 func (o *removalOp) storeRequest() error {
 	r := o.request
 	r.Digest, r.OutsideWindow = "", false
-	return storeRequest(o.d, o.past, r, record.StartedJob{Command: commandline.OfRemoval(r), Machine: o.machine})
+	return storeRequest(o.manual.inventory, o.past, r, record.StartedJob{Command: commandline.OfRemoval(r), Machine: o.machine})
 }
 
 func (o *wipeOp) storeRequest() error {
 	r := o.request
 	r.Digest, r.OutsideWindow = "", false
 	r.Disks = diskwipe.StableNames(o.plan.Disks)
-	return storeRequest(o.d, o.past, r, record.StartedJob{Command: commandline.OfWipe(r), Machine: o.machine})
+	return storeRequest(o.manual.inventory, o.past, r, record.StartedJob{Command: commandline.OfWipe(r), Machine: o.machine})
 }
 
 // storeRequest stores nothing for a run that the daemon has begun or continued by itself.
@@ -54,16 +54,16 @@ func (o *installOp) storeRequest() error {
 	}
 	r := *o.request
 	r.Digest, r.OutsideWindow = "", false
-	return storeRequest(o.d, store.Past{ID: o.plan.RunID(), Cluster: o.plan.Cluster}, r, record.StartedJob{})
+	return storeRequest(o.installer.inventory, store.Past{ID: o.plan.RunID(), Cluster: o.plan.Cluster}, r, record.StartedJob{})
 }
 
 // readUnfinishedJob returns the unfinished removal or wipe of a cluster. stored is nil if there is none.
-func (d *Daemon) readUnfinishedJob(ctx context.Context, cluster string) (job web.Job, stored *record.StartedJob, err error) {
+func (mj *manualJobs) readUnfinishedJob(_ context.Context, cluster string) (job web.Job, stored *record.StartedJob, err error) {
 	f := condition.Facts{Cluster: cluster}
-	if f.Record, err = d.registry(d.newestGeneration()).Find(cluster); err != nil || f.Record.Job == nil {
+	if f.Record, err = mj.registry(mj.inventory.newestGeneration()).Find(cluster); err != nil || f.Record.Job == nil {
 		return job, nil, err
 	}
-	if f.Jobs, err = d.Jobs(ctx, cluster); err != nil {
+	if f.Jobs, err = mj.history.listJobs(cluster); err != nil {
 		return job, nil, err
 	}
 	job, found := f.FindUnfinishedNodeJob()
@@ -74,8 +74,8 @@ func (d *Daemon) readUnfinishedJob(ctx context.Context, cluster string) (job web
 }
 
 // findNodeJob returns a Resumption with only the unfinished removal or wipe of a cluster.
-func (d *Daemon) findNodeJob(ctx context.Context, cluster string) (plan web.Resumption, err error) {
-	job, stored, err := d.readUnfinishedJob(ctx, cluster)
+func (mj *manualJobs) findNodeJob(ctx context.Context, cluster string) (plan web.Resumption, err error) {
+	job, stored, err := mj.readUnfinishedJob(ctx, cluster)
 	switch {
 	case stored == nil:
 	case rollout.Of(job.Kind).Removes:
@@ -91,12 +91,12 @@ func (d *Daemon) findNodeJob(ctx context.Context, cluster string) (plan web.Resu
 }
 
 // identifyTarget returns the machine behind the node of a removal or a wipe, as record.StartedJob keeps it.
-func (d *Daemon) identifyTarget(ctx context.Context, g source.Generation, cluster, name string) (json.RawMessage, error) {
+func (mj *manualJobs) identifyTarget(ctx context.Context, g source.Generation, cluster, name string) (json.RawMessage, error) {
 	nodes := nodesIn(g, cluster)
 	if len(nodes) == 0 { // the job reports the unknown cluster
 		return nil, nil
 	}
-	job, stored, err := d.readUnfinishedJob(ctx, cluster)
+	job, stored, err := mj.readUnfinishedJob(ctx, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (d *Daemon) identifyTarget(ctx context.Context, g source.Generation, cluste
 	if i < 0 {
 		return json.Marshal(store.Machine{})
 	}
-	found, err := machines.At(d.opts.Store, nodes[i])
+	found, err := machines.At(mj.opts.Store, nodes[i])
 	if err != nil {
 		return nil, err
 	}
@@ -147,19 +147,19 @@ func isMachine(n inventory.Node, m store.Machine) bool {
 }
 
 // forgetNodeJob gives up the unfinished removal or wipe of a cluster.
-func (d *Daemon) forgetNodeJob(ctx context.Context, cluster string) error {
-	unfinished, err := d.findNodeJob(ctx, cluster)
+func (mj *manualJobs) forgetNodeJob(ctx context.Context, cluster string) error {
+	unfinished, err := mj.findNodeJob(ctx, cluster)
 	if err != nil || unfinished == (web.Resumption{}) {
 		return err
 	}
-	_, err = d.registry(d.newestGeneration()).Update(cluster, func(c *record.Cluster) { c.Job = nil })
+	_, err = mj.registry(mj.inventory.newestGeneration()).Update(cluster, func(c *record.Cluster) { c.Job = nil })
 	return err
 }
 
 // refuseOtherRemoval keeps a forgotten flag from changing what an unfinished removal does to the disks (I16). A dead node's
 // disks are out of reach anyway.
-func (d *Daemon) refuseOtherRemoval(ctx context.Context, r web.RemovalRequest) error {
-	unfinished, err := d.findNodeJob(ctx, r.Cluster)
+func (mj *manualJobs) refuseOtherRemoval(ctx context.Context, r web.RemovalRequest) error {
+	unfinished, err := mj.findNodeJob(ctx, r.Cluster)
 	ordered := unfinished.Removal
 	if err != nil || ordered == nil || ordered.Node != r.Node || r.Dead {
 		return err

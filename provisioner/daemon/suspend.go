@@ -15,12 +15,25 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Suspensions implements web.Suspender.
-func (d *Daemon) Suspensions(context.Context) ([]web.Suspension, error) { return d.suspensions() }
+// suspender begins and ends the suspensions of clusters (I19). They are only in the state, which other controllers share.
+type suspender struct {
+	*environment
+	inventory   *inventorySync
+	leadership  *siteLeadership
+	jobs        *jobTable
+	comparisons *comparisonCache
+	events      *eventLog
+	queue       *rolloutQueue
+}
 
-func (d *Daemon) suspensions() ([]web.Suspension, error) {
-	_, g := d.current()
-	found, err := d.readSuspensions(g)
+// Suspensions implements web.Suspender.
+func (d *Daemon) Suspensions(context.Context) ([]web.Suspension, error) {
+	return d.suspender.suspensions()
+}
+
+func (su *suspender) suspensions() ([]web.Suspension, error) {
+	g := su.inventory.newestGeneration()
+	found, err := su.readSuspensions(g)
 	if err != nil {
 		return nil, err
 	}
@@ -45,10 +58,10 @@ func shownSuspension(s store.Suspension, cluster string) web.Suspension {
 
 // Suspend implements web.Suspender. It does not wait until the interrupted work has ended.
 func (d *Daemon) Suspend(ctx context.Context, cluster, reason string) (web.Suspension, error) {
-	if _, g := d.current(); len(nodesIn(g, cluster)) == 0 {
+	if g := d.inventory.newestGeneration(); len(nodesIn(g, cluster)) == 0 {
 		return web.Suspension{}, refuseCluster(cluster)
 	}
-	s, err := d.suspend(store.Suspension{Cluster: cluster, Cause: store.SuspendedByRequest, Reason: reason, By: web.Caller(ctx)}, stopped{})
+	s, err := d.suspender.suspend(store.Suspension{Cluster: cluster, Cause: store.SuspendedByRequest, Reason: reason, By: web.Caller(ctx)}, stopped{})
 	return shownSuspension(s, cluster), err
 }
 
@@ -56,56 +69,54 @@ func refuseCluster(name string) error { return web.NotFound("the inventory has n
 
 // suspend is the only way in which a suspension begins (I19). It replaces one with the same cause and kind, and interrupts
 // the automatic jobs. The targets are stored afterwards, because it takes time to render many configs.
-func (d *Daemon) suspend(s store.Suspension, what stopped) (store.Suspension, error) {
-	_, g := d.current()
+func (su *suspender) suspend(s store.Suspension, what stopped) (store.Suspension, error) {
+	g := su.inventory.newestGeneration()
 	defer g.Pin()()
-	found, err := d.readSuspensions(g)
+	found, err := su.readSuspensions(g)
 	if err != nil {
 		return s, err
 	}
-	members, err := d.members(g, s.Cluster)
+	members, err := identifyMembers(su.opts.Store, g, s.Cluster)
 	if err != nil {
 		return s, err
 	}
-	owner, err := d.registry(g).Find(s.Cluster)
+	owner, err := su.registry(g).Find(s.Cluster)
 	if err != nil {
 		return s, err
 	}
 	s.ClusterID = owner.ID
 	s.ID, s.Since, s.Kind, s.Committed, s.Machines = rand.Text(), time.Now().UTC(), what.kindName(), committed(g), untargeted(members)
-	if _, err := d.opts.Store.ReplaceSuspension(nil, s); err != nil {
+	if _, err := su.opts.Store.ReplaceSuspension(nil, s); err != nil {
 		return s, err
 	}
-	d.interruptAutomatic(s.Cluster)
+	su.interruptAutomatic(s.Cluster)
 	if what.job != nil {
 		what.job.cancel()
 	}
 	repeated := false
 	for _, old := range found.of(s.Cluster) {
 		if old.Cause == s.Cause && old.Kind == s.Kind {
-			_, errEnd := d.endSuspension(found, old, s.Cluster)
+			_, errEnd := su.endSuspension(found, old, s.Cluster)
 			err, repeated = errors.Join(err, errEnd), old.By == s.By && old.Reason == s.Reason
 		}
 	}
 	if shown := shownSuspension(s, s.Cluster); !repeated {
-		d.tell(store.Event{Cluster: s.Cluster, State: string(lifecycle.Held), Message: shown.Text(), Hint: shown.Remedy(rollout.ResumeCommand(s.Cluster))})
+		su.events.tell(store.Event{Cluster: s.Cluster, State: string(lifecycle.Held), Message: shown.Text(), Hint: shown.Remedy(rollout.ResumeCommand(s.Cluster))})
 	}
 	if s.Kind != "" {
 		targeted := s
-		targeted.Machines = d.stoppedTargets(g, members, what)
-		_, errTargets := d.opts.Store.ReplaceSuspension(&s, targeted)
+		targeted.Machines = su.stoppedTargets(g, members, what)
+		_, errTargets := su.opts.Store.ReplaceSuspension(&s, targeted)
 		err = errors.Join(err, errTargets)
 	}
 	return s, err
 }
 
 // interruptAutomatic cancels the jobs of a cluster that no person has requested. They continue after the suspension.
-func (d *Daemon) interruptAutomatic(cluster string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.changes[cluster]++
-	for _, j := range d.jobs {
-		if j.automatic && j.past.Cluster == cluster {
+func (su *suspender) interruptAutomatic(cluster string) {
+	su.comparisons.compareSoon(cluster)
+	for _, j := range su.jobs.activeJobs(cluster) {
+		if j.automatic {
 			j.cancel()
 		}
 	}
@@ -114,16 +125,16 @@ func (d *Daemon) interruptAutomatic(cluster string) {
 // Resume implements web.Suspender. It fetches first, because the stopped change may have been reverted since the last poll. It
 // gives up an unfinished removal or wipe.
 func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, error) {
-	if err := d.fetch(ctx); err != nil {
+	if err := d.inventory.fetch(ctx); err != nil {
 		return nil, err
 	}
-	_, g := d.current()
-	if err := errors.Join(d.forgetDeclined(cluster), d.forgetNodeJob(ctx, cluster)); err != nil {
+	g := d.inventory.newestGeneration()
+	if err := errors.Join(d.suspender.forgetDeclined(cluster), d.manual.forgetNodeJob(ctx, cluster)); err != nil {
 		return nil, err
 	}
 	var ended []web.Suspension
 	for { // another controller may rewrite a suspension between the read and the write
-		found, err := d.readSuspensions(g)
+		found, err := d.suspender.readSuspensions(g)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
@@ -131,7 +142,7 @@ func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, 
 		if i < 0 {
 			break
 		}
-		if done, err := d.endSuspension(found, found.stored[i], cluster); err != nil {
+		if done, err := d.suspender.endSuspension(found, found.stored[i], cluster); err != nil {
 			return nil, err
 		} else if done {
 			ended = append(ended, shownSuspension(found.stored[i], cluster))
@@ -139,26 +150,22 @@ func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, 
 	}
 	switch {
 	case len(ended) > 0:
-		d.announce(cluster, "", lifecycle.Pending, cluster+rollout.WasResumed+cmp.Or(web.Caller(ctx), "an operator"), nil)
-		d.lookAgain()
+		d.events.announce(cluster, "", lifecycle.Pending, cluster+rollout.WasResumed+cmp.Or(web.Caller(ctx), "an operator"), nil)
+		d.suspender.lookAgain()
 	case len(nodesIn(g, cluster)) == 0:
 		return nil, refuseCluster(cluster)
 	default:
-		d.retryUpgrades() // the operator may have removed an obstacle
+		d.queue.retryUpgrades() // the operator may have removed an obstacle
 	}
 	return ended, nil
 }
 
 // lookAgain makes the work due that a suspension may have held back.
-func (d *Daemon) lookAgain() {
-	d.retryUpgrades()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for name := range d.comparisons {
-		d.changes[name]++
-	}
-	if d.leading != nil {
-		d.leading.wake()
+func (su *suspender) lookAgain() {
+	su.queue.retryUpgrades()
+	su.comparisons.compareAllSoon()
+	if l, _ := su.leadership.current(); l != nil {
+		l.wake()
 	}
 }
 
@@ -173,9 +180,9 @@ func (s suspendedError) Error() string {
 }
 
 // refuseSuspended returns an error if the daemon may not work on a cluster by itself, or cannot find out (I14).
-func (d *Daemon) refuseSuspended(cluster string) error {
-	_, g := d.current()
-	found, err := d.readSuspensions(g)
+func (su *suspender) refuseSuspended(cluster string) error {
+	g := su.inventory.newestGeneration()
+	found, err := su.readSuspensions(g)
 	if all := found.of(cluster); err == nil && len(all) > 0 {
 		return suspendedError{shownSuspension(all[0], cluster)}
 	}
@@ -183,41 +190,41 @@ func (d *Daemon) refuseSuspended(cluster string) error {
 }
 
 // watchSuspensions applies what other controllers and commands have written to a shared state.
-func (d *Daemon) watchSuspensions(l *leading) {
-	stored, err := d.opts.Store.Suspensions()
+func (su *suspender) watchSuspensions(l *leading) {
+	stored, err := su.opts.Store.Suspensions()
 	if err != nil || slices.EqualFunc(stored, l.suspensions, func(a, b store.Suspension) bool { return a.ID == b.ID && len(a.Machines) == len(b.Machines) }) {
 		return
 	}
-	all, err := d.suspensions()
+	all, err := su.suspensions()
 	if err != nil {
 		return
 	}
 	for _, s := range all {
-		d.interruptAutomatic(s.Cluster)
+		su.interruptAutomatic(s.Cluster)
 	}
 	l.suspensions = stored
-	d.lookAgain()
+	su.lookAgain()
 }
 
 // settleSuspensions brings the suspensions of a cluster up to date with a generation, and ends those whose values it withdraws.
-func (d *Daemon) settleSuspensions(g source.Generation, cluster string) error {
+func (su *suspender) settleSuspensions(g source.Generation, cluster string) error {
 	defer g.Pin()()
-	found, err := d.readSuspensions(g)
+	found, err := su.readSuspensions(g)
 	if err != nil {
 		return err
 	}
 	for _, s := range found.of(cluster) {
-		switch now, changed := d.followSuspension(g, found, s, cluster); {
+		switch now, changed := su.followSuspension(g, found, s, cluster); {
 		case s.Cluster == "":
-			err = errors.Join(err, d.expandSuspension(found, s, ""))
+			err = errors.Join(err, su.expandSuspension(found, s, ""))
 		case changed:
-			done, errEnd := d.endSuspension(found, s, cluster)
+			done, errEnd := su.endSuspension(found, s, cluster)
 			if err = errors.Join(err, errEnd); done {
-				d.announce(cluster, "", lifecycle.Pending, "the inventory no longer asks for the stopped change, which lifted this suspension: "+shownSuspension(s, cluster).Text(), d.refuseSuspended(cluster))
-				d.retryUpgrades()
+				su.events.announce(cluster, "", lifecycle.Pending, "the inventory no longer asks for the stopped change, which lifted this suspension: "+shownSuspension(s, cluster).Text(), su.refuseSuspended(cluster))
+				su.queue.retryUpgrades()
 			}
 		case !sameSuspension(s, now):
-			_, errSave := d.opts.Store.ReplaceSuspension(&s, now)
+			_, errSave := su.opts.Store.ReplaceSuspension(&s, now)
 			err = errors.Join(err, errSave)
 		}
 	}

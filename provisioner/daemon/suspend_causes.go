@@ -23,34 +23,33 @@ func stoppedPlan(plan upgrade.Plan) stopped {
 }
 
 // suspendFor suspends a cluster because a person has ended some work. A cluster that the inventory lacks has no automatic work.
-func (d *Daemon) suspendFor(ctx context.Context, cause, cluster string, what stopped) error {
-	if _, g := d.current(); len(nodesIn(g, cluster)) == 0 {
+func (su *suspender) suspendFor(ctx context.Context, cause, cluster string, what stopped) error {
+	if g := su.inventory.newestGeneration(); len(nodesIn(g, cluster)) == 0 {
 		return nil
 	}
-	_, err := d.suspend(store.Suspension{Cluster: cluster, Cause: cause, By: web.Caller(ctx)}, what)
+	_, err := su.suspend(store.Suspension{Cluster: cluster, Cause: cause, By: web.Caller(ctx)}, what)
 	return err
 }
 
 // suspendForAbandon suspends nothing for a rollout that the inventory no longer asks for, because no commit could end that.
-func (d *Daemon) suspendForAbandon(ctx context.Context, cluster string, what stopped) error {
-	g := d.newestGeneration()
+func (su *suspender) suspendForAbandon(ctx context.Context, cluster string, what stopped) error {
+	g := su.inventory.newestGeneration()
 	defer g.Pin()()
-	run, err := d.lastRun(cluster)
-	if err != nil || run.unfinished() && d.isWithdrawnRun(g, run) && d.hasWithdrawn(g, cluster, what.narrowToFailed(run.records), run.failed()) {
+	run, err := lastRun(su.opts.Store, cluster)
+	if err != nil || run.unfinished() && su.isWithdrawnRun(g, run) && su.hasWithdrawn(g, cluster, what.narrowToFailed(run.records), run.failed()) {
 		return err
 	}
-	return d.suspendFor(ctx, store.SuspendedByAbandon, cluster, what)
+	return su.suspendFor(ctx, store.SuspendedByAbandon, cluster, what)
 }
 
 // unfinishedRollout returns the rollout of a cluster that is active, waits, or was left unfinished.
-func (d *Daemon) unfinishedRollout(cluster string) (what stopped, found bool, err error) {
-	run, err := d.lastRun(cluster)
+func (ro *rolloutRunner) unfinishedRollout(cluster string) (what stopped, found bool, err error) {
+	run, err := lastRun(ro.opts.Store, cluster)
 	if err != nil {
 		return what, false, err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	last, r := newestJobsOf[*rolloutOp](d)[cluster], d.requested[cluster]
+	r := ro.queue.findRequest(cluster)
+	last := newestJobsOf[*rolloutOp](ro.jobs)[cluster]
 	switch {
 	case last.job != nil && !last.refused && (last.active() || run.unfinished() && last.past.ID == run.ID):
 		return last.changes, true, nil
@@ -61,7 +60,7 @@ func (d *Daemon) unfinishedRollout(cluster string) (what stopped, found bool, er
 	default:
 		return what, false, nil
 	}
-	for _, compared := range d.differing[cluster] {
+	for _, compared := range ro.comparisons.listDiffering(cluster) {
 		for node, values := range compared.values {
 			if compared.kind.Name == what.kind.Name && len(what.values[node]) == 0 {
 				what.values[node] = values
@@ -73,12 +72,13 @@ func (d *Daemon) unfinishedRollout(cluster string) (what stopped, found bool, er
 
 // suspendForDowngrade is called before the first node goes back, because the daemon would upgrade it again at once.
 func (o *rolloutOp) suspendForDowngrade() error {
-	d, plan, described := o.d, o.plan, o.describePlan()
+	plan := o.plan
+	described := o.describePlan()
 	if !o.request.Downgrade || described.refused || len(downgraded(plan)) == 0 {
 		return nil
 	}
 	what := stopped{kind: described.changes.kind, values: map[string][]string{}}
-	for _, n := range nodesIn(d.newestGeneration(), plan.Cluster) { // the bad version may be meant for nodes that have not got it yet
+	for _, n := range nodesIn(o.rollouts.inventory.newestGeneration(), plan.Cluster) { // the bad version may be meant for nodes that have not got it yet
 		version, err := upgrade.ParseVersion(n.TalosVersion)
 		if err != nil {
 			continue
@@ -91,20 +91,20 @@ func (o *rolloutOp) suspendForDowngrade() error {
 	if !slices.ContainsFunc(described.touches, func(node string) bool { return what.values[node] != nil }) {
 		return nil // the inventory asks for the downgrade
 	}
-	_, err := d.suspend(store.Suspension{Cluster: plan.Cluster, Cause: store.SuspendedByDowngrade, Reason: "to " + plan.Software.At(plan.Target), By: o.by}, what)
+	_, err := o.rollouts.suspender.suspend(store.Suspension{Cluster: plan.Cluster, Cause: store.SuspendedByDowngrade, Reason: "to " + plan.Software.At(plan.Target), By: o.by}, what)
 	return err
 }
 
 // suspendForFailure keeps the next node from what has just failed on one. A failed installation does not count: no running
 // node was harmed, and the daemon tries it again only after its entry has changed.
-func (d *Daemon) suspendForFailure(failed planned, nodes []upgrade.Record) {
+func (su *suspender) suspendForFailure(failed planned, nodes []upgrade.Record) {
 	past, what := failed.past, failed.changes.narrowToFailed(nodes)
 	reason := "in the " + past.What() + " " + past.ID
 	if i := slices.IndexFunc(nodes, func(n upgrade.Record) bool { return n.State == upgrade.Failed }); i >= 0 {
 		reason = nodes[i].Node + " (" + string(nodes[i].Verdict) + ") " + reason
 	}
-	if _, err := d.suspend(store.Suspension{Cluster: past.Cluster, Cause: store.SuspendedByFailure, Reason: reason}, what); err != nil {
-		d.opts.Log.Error("the cluster could not be suspended after a failed node: run `provision suspend`", "cluster", past.Cluster, "run", past.ID, "error", err)
+	if _, err := su.suspend(store.Suspension{Cluster: past.Cluster, Cause: store.SuspendedByFailure, Reason: reason}, what); err != nil {
+		su.opts.Log.Error("the cluster could not be suspended after a failed node: run `provision suspend`", "cluster", past.Cluster, "run", past.ID, "error", err)
 	}
 }
 
@@ -132,8 +132,8 @@ func declinedIn(g source.Generation, cluster string, config bool) string {
 
 // adoptDeclined turns a declinedMark into a suspension when it holds back a rollout. Until then it has no effect, and an old
 // one must not suspend a cluster that works.
-func (d *Daemon) adoptDeclined(g source.Generation, cluster string, candidates []candidate) error {
-	marks, err := d.opts.Store.Marks()
+func (su *suspender) adoptDeclined(g source.Generation, cluster string, candidates []candidate) error {
+	marks, err := su.opts.Store.Marks()
 	if err != nil {
 		return err
 	}
@@ -141,20 +141,20 @@ func (d *Daemon) adoptDeclined(g source.Generation, cluster string, candidates [
 	for _, c := range candidates {
 		what := stoppedPlan(c.plan)
 		if name := declinedMark(cluster, what.kind.Configures); len(c.plan.Differing()) > 0 && marks[name] == declinedIn(g, cluster, what.kind.Configures) {
-			if _, err := d.suspend(store.Suspension{Cluster: cluster, Cause: store.SuspendedByStop, Reason: "recorded by an earlier release"}, what); err != nil {
+			if _, err := su.suspend(store.Suspension{Cluster: cluster, Cause: store.SuspendedByStop, Reason: "recorded by an earlier release"}, what); err != nil {
 				return err
 			}
 			adopted[name] = ""
 		}
 	}
-	return d.opts.Store.SetMarks(adopted)
+	return su.opts.Store.SetMarks(adopted)
 }
 
-func (d *Daemon) forgetDeclined(cluster string) error {
-	marks, err := d.opts.Store.Marks()
+func (su *suspender) forgetDeclined(cluster string) error {
+	marks, err := su.opts.Store.Marks()
 	for _, name := range []string{declinedMark(cluster, false), declinedMark(cluster, true)} {
 		if err == nil && marks[name] != "" {
-			err = d.opts.Store.SetMarks(map[string]string{name: ""})
+			err = su.opts.Store.SetMarks(map[string]string{name: ""})
 		}
 	}
 	return err

@@ -68,7 +68,7 @@ func TestI19NoFurtherNodeGetsAnUndoneConfigUntilItChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h, d := newUpgrading(t, openState(t), done)
-		d.host, d.settings.AutoConfigure = adaptHost(undoing{h}), true
+		d.host, d.settings.value.AutoConfigure = adaptHost(undoing{h}), true
 		s := &site{t, d, h, start(t, d, configs("g1", good, "old bad bad"))}
 		s.expect("at first", "demo failure", 1)
 		must(t, d.Hold(t.Context(), store.Hold{Cluster: "demo", Node: "node-2"}))
@@ -105,7 +105,7 @@ func TestI19OnlyTheStoppedValuesDecideWhetherACommitEndsASuspension(t *testing.T
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				h, d := newUpgrading(t, openState(t), map[bool]func(context.Context) error{true: untilStopped, false: done}[tt.stop])
-				d.host, d.settings.AutoConfigure = adaptHost(undoing{h}), true
+				d.host, d.settings.value.AutoConfigure = adaptHost(undoing{h}), true
 				s := &site{t, d, h, start(t, d, configs("g1", good, first))}
 				cause := "demo failure"
 				if idle(); tt.stop {

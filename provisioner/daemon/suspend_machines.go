@@ -23,16 +23,16 @@ type suspensions struct {
 }
 
 // readSuspensions only reads the machines if there is a suspension. Without an inventory, the stored names count.
-func (d *Daemon) readSuspensions(g source.Generation) (suspensions, error) {
-	stored, err := d.opts.Store.Suspensions()
+func (su *suspender) readSuspensions(g source.Generation) (suspensions, error) {
+	stored, err := su.opts.Store.Suspensions()
 	found := suspensions{stored: stored, nodes: map[string]inventory.Node{}, members: map[string][]string{}}
 	if err != nil || len(stored) == 0 {
 		return found, err
 	}
-	if found.records, err = d.registry(g).All(); err != nil || g.Tree == nil {
+	if found.records, err = su.registry(g).All(); err != nil || g.Tree == nil {
 		return found, err
 	}
-	known, err := machines.Load(d.opts.Store)
+	known, err := machines.Load(su.opts.Store)
 	if err != nil {
 		return found, err
 	}
@@ -96,13 +96,13 @@ func (f suspensions) of(cluster string) []store.Suspension {
 }
 
 // endSuspension ends a suspension for one cluster. It stays for the others, to which some of its machines may have moved.
-func (d *Daemon) endSuspension(f suspensions, s store.Suspension, cluster string) (ended bool, err error) {
+func (su *suspender) endSuspension(f suspensions, s store.Suspension, cluster string) (ended bool, err error) {
 	others := slices.DeleteFunc(f.clustersOf(s), func(name string) bool { return name == cluster })
 	switch {
 	case len(others) == 0 || f.wasOf(s, cluster):
-		return d.opts.Store.ReplaceSuspension(&s)
+		return su.opts.Store.ReplaceSuspension(&s)
 	case s.Cluster == "":
-		return true, d.expandSuspension(f, s, cluster)
+		return true, su.expandSuspension(f, s, cluster)
 	}
 	rest := s
 	rest.Machines = maps.Clone(s.Machines)
@@ -110,12 +110,12 @@ func (d *Daemon) endSuspension(f suspensions, s store.Suspension, cluster string
 	if f.ownerOf(s) == cluster {
 		rest.Cluster, rest.ClusterID = others[0], ""
 	}
-	return d.opts.Store.ReplaceSuspension(&s, rest)
+	return su.opts.Store.ReplaceSuspension(&s, rest)
 }
 
 // expandSuspension replaces the suspension of a restore by one for each cluster of the inventory, except one. A restore
 // cannot name them, because the backup may be older than a cluster. The original ends last, so none is free meanwhile.
-func (d *Daemon) expandSuspension(f suspensions, all store.Suspension, except string) error {
+func (su *suspender) expandSuspension(f suspensions, all store.Suspension, except string) error {
 	for name, ids := range f.members {
 		if name == except {
 			continue
@@ -126,18 +126,18 @@ func (d *Daemon) expandSuspension(f suspensions, all store.Suspension, except st
 		for _, id := range ids {
 			one.Machines[id] = store.StoppedTarget{}
 		}
-		if still, err := d.opts.Store.ReplaceSuspension(&all, all, one); err != nil || !still {
+		if still, err := su.opts.Store.ReplaceSuspension(&all, all, one); err != nil || !still {
 			return err
 		}
 	}
-	_, err := d.opts.Store.ReplaceSuspension(&all)
+	_, err := su.opts.Store.ReplaceSuspension(&all)
 	return err
 }
 
-// members returns the nodes of a cluster by the IDs of their machines. It stores the new machines, because otherwise they
+// identifyMembers returns the nodes of a cluster by the IDs of their machines. It stores the new machines, because otherwise they
 // would not be recognised after a rename.
-func (d *Daemon) members(g source.Generation, cluster string) (map[string]inventory.Node, error) {
-	known, err := machines.Load(d.opts.Store)
+func identifyMembers(state *store.Store, g source.Generation, cluster string) (map[string]inventory.Node, error) {
+	known, err := machines.Load(state)
 	if err != nil || g.Tree == nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func (d *Daemon) members(g source.Generation, cluster string) (map[string]invent
 			unknown = append(unknown, m.Machine)
 		}
 	}
-	return members, d.opts.Store.SaveMachines(unknown...)
+	return members, state.SaveMachines(unknown...)
 }
 
 func nodesIn(g source.Generation, cluster string) (nodes []inventory.Node) {

@@ -68,7 +68,7 @@ type configReader interface {
 const unknownTarget = "unknown"
 
 // targetOf returns what a kind of rollout takes a node to, with those of some values that it still includes.
-func (d *Daemon) targetOf(g source.Generation, n inventory.Node, kind rollout.Kind, values []string) store.StoppedTarget {
+func (su *suspender) targetOf(g source.Generation, n inventory.Node, kind rollout.Kind, values []string) store.StoppedTarget {
 	if !kind.Configures {
 		asked := []string{versionValue(n, kind), rollout.SchematicValue(n.SchematicID)}
 		values = slices.DeleteFunc(slices.Clone(values), func(v string) bool { return !slices.Contains(asked, v) })
@@ -76,9 +76,9 @@ func (d *Daemon) targetOf(g source.Generation, n inventory.Node, kind rollout.Ki
 	}
 	// A config may contain the names of its node, and a rename is no correction of a patch.
 	target := store.StoppedTarget{Basis: digestOf(n.ID()), Digest: unknownTarget, Values: strings.Join(values, " ")}
-	fingerprint, err := d.host.Fingerprint(g, n)
+	fingerprint, err := su.host.Fingerprint(g, n)
 	if err == nil && len(values) > 0 {
-		values, err = d.host.AskedValues(g, n, values)
+		values, err = su.host.AskedValues(g, n, values)
 	}
 	if err == nil {
 		target.Digest, target.Values = digestOf(fingerprint), strings.Join(values, " ")
@@ -107,10 +107,10 @@ func isWithdrawn(values []string, now store.StoppedTarget, failed bool) bool {
 }
 
 // hasWithdrawn reports whether a generation asks no node for what a rollout was to give it.
-func (d *Daemon) hasWithdrawn(g source.Generation, cluster string, what stopped, failed bool) (withdrawn bool) {
+func (su *suspender) hasWithdrawn(g source.Generation, cluster string, what stopped, failed bool) (withdrawn bool) {
 	for _, n := range nodesIn(g, cluster) {
 		if values := what.values[n.Name]; len(values) > 0 {
-			if withdrawn = isWithdrawn(values, d.targetOf(g, n, what.kind, values), failed); !withdrawn {
+			if withdrawn = isWithdrawn(values, su.targetOf(g, n, what.kind, values), failed); !withdrawn {
 				return false
 			}
 		}
@@ -132,7 +132,7 @@ func untargeted(members map[string]inventory.Node) map[string]store.StoppedTarge
 }
 
 // stoppedTargets returns the targets of the nodes that a rollout was to change, and of others that are to get the same.
-func (d *Daemon) stoppedTargets(g source.Generation, members map[string]inventory.Node, what stopped) map[string]store.StoppedTarget {
+func (su *suspender) stoppedTargets(g source.Generation, members map[string]inventory.Node, what stopped) map[string]store.StoppedTarget {
 	all, shared, none := untargeted(members), what.allValues(), true
 	for id, n := range members {
 		values, compared := what.values[n.Name]
@@ -142,13 +142,13 @@ func (d *Daemon) stoppedTargets(g source.Generation, members map[string]inventor
 		if len(values) == 0 {
 			continue
 		}
-		if target := d.targetOf(g, n, what.kind, values); target.Values != "" {
+		if target := su.targetOf(g, n, what.kind, values); target.Values != "" {
 			all[id], none = target, false
 		}
 	}
 	for id, n := range members {
 		if none && what.kind.Versioned() {
-			all[id] = withVersion(d.targetOf(g, n, what.kind, nil), n, what.kind)
+			all[id] = withVersion(su.targetOf(g, n, what.kind, nil), n, what.kind)
 		}
 	}
 	return all
@@ -162,23 +162,14 @@ func committed(g source.Generation) time.Time {
 	return g.Commit.Time.UTC()
 }
 
-// predates reports whether this controller has yet to see the commit that was stopped. If it has gone back from that commit to
-// the generation, the branch was force-pushed instead.
-func (d *Daemon) predates(g source.Generation, s store.Suspension) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	isRewound := g.ID == d.generation.ID && !d.latestReplaced.Before(s.Committed)
-	return committed(g).Before(s.Committed) && !isRewound
-}
-
 // followSuspension returns a suspension with the names of a generation. withdrawn is true if the generation asks none of its
 // machines for the stopped values any more. To pin only the node that has shown a fault would send the fault to the others.
-func (d *Daemon) followSuspension(g source.Generation, f suspensions, s store.Suspension, cluster string) (now store.Suspension, withdrawn bool) {
+func (su *suspender) followSuspension(g source.Generation, f suspensions, s store.Suspension, cluster string) (now store.Suspension, withdrawn bool) {
 	now = s
 	if len(f.clustersOf(s)) == 1 {
 		now.Cluster = cluster
 	}
-	if d.predates(g, s) {
+	if su.inventory.predates(g, s) {
 		return now, false
 	}
 	// A command has read the targets from its folder, which may never have been pushed.
@@ -193,7 +184,7 @@ func (d *Daemon) followSuspension(g source.Generation, f suspensions, s store.Su
 		if was.Digest == "" || n.Cluster != cluster {
 			continue
 		}
-		switch is := d.targetOf(g, n, kind, values); {
+		switch is := su.targetOf(g, n, kind, values); {
 		case otherSource, is.Basis != was.Basis, was.Digest == unknownTarget:
 			now.Machines[id], asked = withVersion(is, n, kind), true
 		case is.Digest == was.Digest, is.Digest == unknownTarget:

@@ -72,7 +72,7 @@ func newSite(t *testing.T, state *store.Store, g source.Generation, run func(con
 func (s *site) restart(g source.Generation) {
 	s.kill()
 	s.Daemon = newDaemon(s.t, s.h.fakeHost)
-	s.host, s.settings.AutoUpgrade = adaptHost(s.h), true
+	s.host, s.settings.value.AutoUpgrade = adaptHost(s.h), true
 	s.kill = start(s.t, s.Daemon, g)
 }
 
@@ -197,7 +197,7 @@ func TestI19ASuspensionInterruptsAnAutomaticRolloutUntilResume(t *testing.T) {
 		s := newSite(t, openState(t), versions("g1", bad), untilStopped)
 		s.suspendNow()
 		s.expect("at first", "demo suspend", 1)
-		if s.isBusy("demo") {
+		if s.jobs.isBusy("demo") {
 			t.Error("the rollout goes on")
 		}
 		s.restart(versions("g1", bad))

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"maps"
 	"strings"
 	"time"
 
@@ -14,10 +13,8 @@ import (
 
 // syncs returns a function that gives a node's part of the newest comparison. What was not compared, or has changed since,
 // is Unknown (I14). l is nil unless the daemon leads.
-func (d *Daemon) syncs(l *leading, g source.Generation, records []store.Node) func(inventory.Node, web.NodeHealth) web.NodeSync {
-	d.mu.Lock()
-	comparisons := maps.Clone(d.comparisons)
-	d.mu.Unlock()
+func (pr *prober) syncs(l *leading, g source.Generation, records []store.Node) func(inventory.Node, web.NodeHealth) web.NodeSync {
+	comparisons := pr.comparisons.listComparisons()
 	running, differs, pending, changed := map[string]web.RunningNode{}, map[string][]string{}, map[string][]string{}, lastChanges(records)
 	for name, c := range comparisons {
 		for _, n := range c.Running {
@@ -39,7 +36,7 @@ func (d *Daemon) syncs(l *leading, g source.Generation, records []store.Node) fu
 		ran, answered := running[n.ID()]
 		s := web.NodeSync{Status: web.SyncUnknown, Checked: c.Time}
 		switch {
-		case d.own:
+		case pr.own:
 			return web.Unprobed(n.Cluster, n.Name).Sync
 		case l == nil || !found:
 			return web.NodeSync{Status: web.SyncUnknown, Message: "this controller has not compared its cluster"}

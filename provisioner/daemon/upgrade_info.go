@@ -16,16 +16,14 @@ import (
 
 // Upgrades returns the newest rolling upgrade of each cluster. They include upgrades that wait.
 func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
-	all, err := d.listUpgrades()
+	all, err := d.rollouts.listUpgrades()
 	if err != nil {
 		return nil, err
 	}
-	d.mu.Lock()
-	jobs := newestJobsOf[*rolloutOp](d)
-	d.mu.Unlock()
+	jobs := newestJobsOf[*rolloutOp](d.jobs)
 	for i := range all {
 		u := &all[i]
-		stored, err := d.readRollout(u.Cluster, u.ID)
+		stored, err := readRollout(d.opts.Store, u.Cluster, u.ID)
 		if err != nil {
 			return nil, err
 		}
@@ -38,19 +36,18 @@ func (d *Daemon) Upgrades(context.Context) ([]web.UpgradeInfo, error) {
 }
 
 // listUpgrades joins the rollouts of the state with the jobs and the requests of this process.
-func (d *Daemon) listUpgrades() ([]web.UpgradeInfo, error) {
-	all, err := web.UpgradesOf(d.opts.Store)
+func (ro *rolloutRunner) listUpgrades() ([]web.UpgradeInfo, error) {
+	all, err := web.UpgradesOf(ro.opts.Store)
 	if err != nil {
 		return nil, err
 	}
-	holders, err := d.opts.Store.Holders()
+	holders, err := ro.opts.Store.Holders()
 	if err != nil {
 		return nil, err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	jobs := newestJobsOf[*rolloutOp](d)
-	for cluster, r := range d.requested {
+	requested := ro.queue.copyRequests()
+	jobs := newestJobsOf[*rolloutOp](ro.jobs)
+	for cluster, r := range requested {
 		if !slices.ContainsFunc(all, func(u web.UpgradeInfo) bool { return u.Cluster == cluster }) && jobs[cluster].job == nil {
 			all = append(all, web.UpgradeInfo{ID: r.Run, Cluster: cluster, Software: kindOf(r.Request).Stored, By: r.By, Nodes: []web.UpgradeNode{}})
 		}
@@ -62,7 +59,7 @@ func (d *Daemon) listUpgrades() ([]web.UpgradeInfo, error) {
 			listed[u.Cluster] = true
 			describeRollout(j, u)
 		}
-		if !u.Active && u.Finished.IsZero() && u.Stopped == "" && d.requested[u.Cluster] == nil && !isHeld(holders, u.Cluster) {
+		if !u.Active && u.Finished.IsZero() && u.Stopped == "" && requested[u.Cluster] == nil && !isHeld(holders, u.Cluster) {
 			u.Stopped = "the process that ran it has exited: " + continueHint(rollout.Of(u.Software), u.Cluster)
 		}
 	}
@@ -74,14 +71,14 @@ func (d *Daemon) listUpgrades() ([]web.UpgradeInfo, error) {
 		}
 	}
 	for i := range all {
-		if r := d.requested[all[i].Cluster]; r != nil && !all[i].Active {
+		if r := requested[all[i].Cluster]; r != nil && !all[i].Active {
 			r.describeWait(&all[i], holders)
 		}
 	}
 	return all, nil
 }
 
-// describeWait adds what the request waits for. The caller holds d.mu.
+// describeWait adds what the request waits for.
 func (r *requestedUpgrade) describeWait(info *web.UpgradeInfo, holders []store.Holder) {
 	info.Waits, info.Until = cmp.Or(r.waits, "the next reconciliation of the cluster"), r.backoff.until
 	info.Request = new(r.Request)

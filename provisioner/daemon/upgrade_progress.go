@@ -20,12 +20,12 @@ type storedRollout struct {
 	records map[string]upgrade.Record
 }
 
-func (d *Daemon) readRollout(cluster, id string) (storedRollout, error) {
+func readRollout(state *store.Store, cluster, id string) (storedRollout, error) {
 	s := storedRollout{records: map[string]upgrade.Record{}}
-	if found, err := d.opts.Store.UpgradeRun(cluster, &s.run); err != nil || !found || s.run.ID != id {
+	if found, err := state.UpgradeRun(cluster, &s.run); err != nil || !found || s.run.ID != id {
 		return storedRollout{}, err
 	}
-	err := d.opts.Store.UpgradeRecords(cluster, func(raw []byte) error {
+	err := state.UpgradeRecords(cluster, func(raw []byte) error {
 		var r upgrade.Record
 		err := json.Unmarshal(raw, &r)
 		if r.Run == id {

@@ -17,28 +17,28 @@ import (
 
 // PlanUpgrade says what an upgrade would do.
 func (d *Daemon) PlanUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradePlanAnswer, error) {
-	_, answer, err := d.previewRollout(ctx, r, web.Caller(ctx))
+	_, answer, err := d.rollouts.previewRollout(ctx, r, web.Caller(ctx))
 	return answer, err
 }
 
-func (d *Daemon) previewRollout(ctx context.Context, r web.UpgradeRequest, by string) (op *rolloutOp, answer web.UpgradePlanAnswer, err error) {
-	if op, err = d.newRollout(ctx, r, by, false); err != nil {
+func (ro *rolloutRunner) previewRollout(ctx context.Context, r web.UpgradeRequest, by string) (op *rolloutOp, answer web.UpgradePlanAnswer, err error) {
+	if op, err = ro.newRollout(ctx, r, by, false); err != nil {
 		return nil, answer, err
 	}
-	busy, err := d.preview(ctx, r.Cluster, op)
+	busy, err := ro.runner.preview(ctx, r.Cluster, op)
 	if err != nil {
 		return nil, answer, err
 	}
 	plan := op.plan
 	plan.Findings = withBusy(plan.Findings, busy)
-	answer.Digest, answer.Approved = upgradeDigest(plan), d.wasApproved(plan)
+	answer.Digest, answer.Approved = upgradeDigest(plan), ro.wasApproved(plan)
 	err = convert(plan, &answer.Plan)
 	return op, answer, err
 }
 
 // SummarizeUpgrade is PlanUpgrade for the dashboard. A plan that cannot be started is an error.
 func (d *Daemon) SummarizeUpgrade(ctx context.Context, r web.UpgradeRequest) (summary web.Rollout, digest string, err error) {
-	op, answer, err := d.previewRollout(ctx, r, web.Caller(ctx))
+	op, answer, err := d.rollouts.previewRollout(ctx, r, web.Caller(ctx))
 	if err != nil {
 		return summary, "", err
 	}
@@ -76,12 +76,12 @@ func convert(from, to any) error {
 // StartUpgrade executes the plan that a person has seen and confirmed. It makes the plan again. If the
 // plan is different now, nothing is started.
 func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error) {
-	j, err := d.submit(ctx, r.Digest, func(running context.Context, l *leading) (*job, error) {
-		op, err := d.newRollout(running, r, web.Caller(ctx), false)
+	j, err := d.runner.submit(ctx, r.Digest, func(running context.Context, l *leading) (*job, error) {
+		op, err := d.rollouts.newRollout(running, r, web.Caller(ctx), false)
 		if err != nil {
 			return nil, err
 		}
-		return d.newRequestedJob(l, op), nil
+		return d.reconciler.newRequestedJob(l, op), nil
 	})
 	if err != nil {
 		return web.UpgradeInfo{}, err
@@ -90,22 +90,20 @@ func (d *Daemon) StartUpgrade(ctx context.Context, r web.UpgradeRequest) (web.Up
 }
 
 // newRequestedJob returns a job that stores its request, so that it continues after a restart and in the next window.
-func (d *Daemon) newRequestedJob(l *leading, op *rolloutOp) *job {
+func (rc *reconciler) newRequestedJob(l *leading, op *rolloutOp) *job {
 	j, requested := &job{op: op}, &requestedUpgrade{Request: op.request, By: op.by, working: true}
 	var errSave error
 	j.begun = func() {
 		requested.Run, requested.Confirmed = j.past.ID, new(op.plan.Approval())
-		errSave = d.saveRequested(requested)
+		errSave = rc.queue.saveRequested(requested)
 	}
 	j.concluded = func() {
 		err := errors.Join(j.err, errSave)
 		if err != nil {
-			d.opts.Log.Error("a rollout ended early", "run", j.past.ID, "cluster", j.past.Cluster, "error", err)
+			rc.opts.Log.Error("a rollout ended early", "run", j.past.ID, "cluster", j.past.Cluster, "error", err)
 		}
-		d.settleRequested(l, requested, op.result, err)
-		d.mu.Lock()
-		requested.working = false
-		d.mu.Unlock()
+		rc.settleRequested(l, requested, op.result, err)
+		rc.queue.endWork(requested)
 	}
 	return j
 }
@@ -113,15 +111,13 @@ func (d *Daemon) newRequestedJob(l *leading, op *rolloutOp) *job {
 // StopUpgrade interrupts an upgrade so that it can be continued, and returns when it has ended. It suspends the cluster
 // even if there is none.
 func (d *Daemon) StopUpgrade(ctx context.Context, cluster string) error {
-	d.mu.Lock()
-	j, active := activeJobOf[*rolloutOp](d, cluster)
-	waiting := d.requested[cluster] != nil
-	d.mu.Unlock()
+	waiting := d.queue.findRequest(cluster) != nil
+	j, active := activeJobOf[*rolloutOp](d.jobs, cluster)
 	if active {
-		return d.stop(ctx, j.job)
+		return d.runner.stop(ctx, j.job)
 	}
-	what, _, err := d.unfinishedRollout(cluster)
-	if err := errors.Join(err, d.dropRequested(cluster), d.suspendFor(ctx, store.SuspendedByStop, cluster, what)); err != nil || waiting {
+	what, _, err := d.rollouts.unfinishedRollout(cluster)
+	if err := errors.Join(err, d.queue.dropRequested(cluster), d.suspender.suspendFor(ctx, store.SuspendedByStop, cluster, what)); err != nil || waiting {
 		return err
 	}
 	return web.NotFound("no rollout of %s is active", cluster)
@@ -145,23 +141,21 @@ func (d *Daemon) AbandonKind(ctx context.Context, cluster, kind string) (web.Upg
 
 // AbandonUpgrade ends an unfinished upgrade that is not active, and suspends the cluster.
 func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.UpgradeInfo, error) {
-	l, err := d.leader()
+	l, err := d.leadership.leader()
 	if err != nil {
 		return web.UpgradeInfo{}, err
 	}
-	d.mu.Lock()
-	j, active := activeJobOf[*rolloutOp](d, cluster)
-	d.mu.Unlock()
+	j, active := activeJobOf[*rolloutOp](d.jobs, cluster)
 	if active {
 		return web.UpgradeInfo{}, j.busy()
 	}
-	u, err := d.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: cluster}, d.pinned(ctx))
+	u, err := d.rollouts.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: cluster}, d.inventory.pinned(ctx))
 	if err != nil {
 		return web.UpgradeInfo{}, err
 	}
-	what, found, err := d.unfinishedRollout(cluster)
+	what, found, err := d.rollouts.unfinishedRollout(cluster)
 	if err == nil && found {
-		err = errors.Join(d.suspendForAbandon(ctx, cluster, what), d.dropRequested(cluster))
+		err = errors.Join(d.suspender.suspendForAbandon(ctx, cluster, what), d.queue.dropRequested(cluster))
 	}
 	if err != nil {
 		return web.UpgradeInfo{}, err

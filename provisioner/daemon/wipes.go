@@ -20,7 +20,7 @@ type wipeHost interface {
 
 // wipeOp is the operation of a wipe. Only a request leads here: the daemon neither starts nor continues one.
 type wipeOp struct {
-	d       *Daemon
+	manual  *manualJobs
 	wipe    *cluster.Wipe
 	request web.WipeRequest
 	past    store.Past
@@ -28,22 +28,22 @@ type wipeOp struct {
 	plan    web.WipePlan
 }
 
-var wipeJobs = manualJob[web.WipeRequest, *wipeOp, web.WipeInfo]{(*Daemon).newWipe, (*job).wipeInfo}
+var wipeJobs = manualJob[web.WipeRequest, *wipeOp, web.WipeInfo]{(*manualJobs).newWipe, (*job).wipeInfo}
 
-func (d *Daemon) newWipe(ctx context.Context, r web.WipeRequest, by string) (*wipeOp, error) {
-	g := d.pinned(ctx)
-	machine, err := d.identifyTarget(ctx, g, r.Cluster, r.Node)
+func (mj *manualJobs) newWipe(ctx context.Context, r web.WipeRequest, by string) (*wipeOp, error) {
+	g := mj.inventory.pinned(ctx)
+	machine, err := mj.identifyTarget(ctx, g, r.Cluster, r.Node)
 	if err != nil {
 		return nil, err
 	}
-	wipe, err := d.host.Wipe(ctx, r, g, d.published)
+	wipe, err := mj.host.Wipe(ctx, r, g, mj.events.published)
 	if err != nil {
 		return nil, err
 	}
-	if !d.own {
-		wipe.Follow(d.newestGeneration)
+	if !mj.own {
+		wipe.Follow(mj.inventory.newestGeneration)
 	}
-	return &wipeOp{d: d, wipe: wipe, request: r, machine: machine, past: store.Past{ID: wipe.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareWipe), Target: r.Node, By: by, Nodes: 1}}, nil
+	return &wipeOp{manual: mj, wipe: wipe, request: r, machine: machine, past: store.Past{ID: wipe.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareWipe), Target: r.Node, By: by, Nodes: 1}}, nil
 }
 
 // Plan implements operation.
@@ -59,14 +59,14 @@ func (o *wipeOp) Run(ctx context.Context) error {
 	}
 	err := o.wipe.Run(ctx)
 	if errors.Is(err, upgrade.ErrFailed) {
-		o.d.suspendForFailure(planned{past: o.past}, nil)
+		o.manual.suspender.suspendForFailure(planned{past: o.past}, nil)
 	}
 	return err
 }
 
 // PlanWipe implements web.Wiper.
 func (d *Daemon) PlanWipe(ctx context.Context, r web.WipeRequest) (web.WipePlan, error) {
-	op, busy, err := wipeJobs.plan(ctx, d, r.Cluster, r)
+	op, busy, err := wipeJobs.plan(ctx, d.manual, r.Cluster, r)
 	if err != nil {
 		return web.WipePlan{}, err
 	}
@@ -82,7 +82,7 @@ func (d *Daemon) StartWipe(ctx context.Context, r web.WipeRequest) (web.WipeInfo
 	if r.Digest == "" {
 		return web.WipeInfo{}, errNoDigest()
 	}
-	return wipeJobs.start(ctx, d, r.Digest, r)
+	return wipeJobs.start(ctx, d.manual, r.Digest, r)
 }
 
 func (j *job) wipeInfo(active bool) web.WipeInfo {
@@ -94,7 +94,7 @@ func (j *job) wipeInfo(active bool) web.WipeInfo {
 }
 
 // Wipes implements web.Wiper.
-func (d *Daemon) Wipes(context.Context) ([]web.WipeInfo, error) { return wipeJobs.list(d), nil }
+func (d *Daemon) Wipes(context.Context) ([]web.WipeInfo, error) { return wipeJobs.list(d.manual), nil }
 
 // StartWipe implements web.Wiper.
 func (o *Own) StartWipe(ctx context.Context, r web.WipeRequest) (web.WipeInfo, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -21,12 +22,12 @@ type storedRun struct {
 	records []upgrade.Record
 }
 
-func (d *Daemon) lastRun(cluster string) (run storedRun, err error) {
-	found, err := d.opts.Store.UpgradeRun(cluster, &run.Run)
+func lastRun(state *store.Store, cluster string) (run storedRun, err error) {
+	found, err := state.UpgradeRun(cluster, &run.Run)
 	if run.Cluster = cluster; err != nil || !found || !run.incomplete() {
 		return run, err
 	}
-	stored, err := d.readRollout(cluster, run.ID)
+	stored, err := readRollout(state, cluster, run.ID)
 	run.records = slices.Collect(maps.Values(stored.records))
 	return run, err
 }
@@ -71,16 +72,14 @@ func (r storedRun) changes() stopped {
 }
 
 // isWithdrawnRun reports whether an incomplete rollout took its target from the inventory, which no longer asks for it.
-func (d *Daemon) isWithdrawnRun(g source.Generation, r storedRun) bool {
-	return r.Withdrawn || r.incomplete() && r.Follows && d.hasWithdrawn(g, r.Cluster, r.changes().narrowToFailed(r.records), r.failed())
+func (su *suspender) isWithdrawnRun(g source.Generation, r storedRun) bool {
+	return r.Withdrawn || r.incomplete() && r.Follows && su.hasWithdrawn(g, r.Cluster, r.changes().narrowToFailed(r.records), r.failed())
 }
 
 // ownsRun reports whether the daemon works on a rollout, or will continue it by itself.
-func (d *Daemon) ownsRun(run storedRun) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	r := d.requested[run.Cluster]
-	return hasActive[*rolloutOp](d, run.Cluster) || run.unfinished() && r != nil && r.Run == run.ID
+func (ro *rolloutRunner) ownsRun(run storedRun) bool {
+	r := ro.queue.copyRequests()[run.Cluster]
+	return hasActive[*rolloutOp](ro.jobs, run.Cluster) || run.unfinished() && r != nil && r.Run == run.ID
 }
 
 // withdrawer is an Upgrade that can end the last rollout of its cluster without completing it.
@@ -93,11 +92,11 @@ type withdrawer interface {
 var errCleanup = errors.New("the inventory no longer asks for the last rollout")
 
 // endWithdrawn is the daemon's own cleanup. Like all automatic work, it waits for the end of every suspension (I19).
-func (d *Daemon) endWithdrawn(ctx context.Context, g source.Generation, name string) error {
-	if d.refuseSuspended(name) != nil {
+func (ro *rolloutRunner) endWithdrawn(ctx context.Context, g source.Generation, name string) error {
+	if ro.suspender.refuseSuspended(name) != nil {
 		return nil //nolint:nilerr // the comparison reports it
 	}
-	if _, err := d.cleanUp(ctx, g, name, false); err != nil {
+	if _, err := ro.cleanUp(ctx, g, name, false); err != nil {
 		return errors.Join(errCleanup, err)
 	}
 	return nil
@@ -105,32 +104,32 @@ func (d *Daemon) endWithdrawn(ctx context.Context, g source.Generation, name str
 
 // cleanUp ends the last rollout if the inventory has withdrawn it, and uncordons its healthy nodes. With all, it uncordons
 // the healthy nodes of every job that has ended.
-func (d *Daemon) cleanUp(ctx context.Context, g source.Generation, name string, all bool) (done web.Cleanup, err error) {
-	run, err := d.lastRun(name)
+func (ro *rolloutRunner) cleanUp(ctx context.Context, g source.Generation, name string, all bool) (done web.Cleanup, err error) {
+	run, err := lastRun(ro.opts.Store, name)
 	if err != nil || !all && !run.incomplete() {
 		return done, err
 	}
 	select {
-	case d.cleaning <- struct{}{}:
-		defer func() { <-d.cleaning }()
+	case ro.cleaning <- struct{}{}:
+		defer func() { <-ro.cleaning }()
 	case <-ctx.Done():
 		return done, ctx.Err()
 	}
-	if run, err = d.lastRun(name); err != nil || d.ownsRun(run) {
+	if run, err = lastRun(ro.opts.Store, name); err != nil || ro.ownsRun(run) {
 		return done, err
 	}
-	withdrawn := d.isWithdrawnRun(g, run)
+	withdrawn := ro.suspender.isWithdrawnRun(g, run)
 	if !all && (!withdrawn || run.Withdrawn && !run.leftNodes()) {
 		return done, nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	u, err := d.withdrawerOf(ctx, g, run)
+	u, err := ro.withdrawerOf(ctx, g, run)
 	if err != nil || u == nil {
 		return done, err
 	}
 	if withdrawn && !run.Withdrawn {
-		if done.Ended, err = d.withdraw(ctx, g, u, run); err != nil {
+		if done.Ended, err = ro.withdraw(ctx, g, u, run); err != nil {
 			return done, err
 		}
 	}
@@ -142,35 +141,25 @@ func (d *Daemon) cleanUp(ctx context.Context, g source.Generation, name string, 
 		done.Cordoned = append(done.Cordoned, web.Obstacle{Code: string(f.Code), Nodes: []string{f.Node}, Text: f.Node + ": " + f.Text, Hint: f.Hint})
 	}
 	if len(done.Uncordoned) > 0 {
-		d.announce(name, run.ID, lifecycle.Pending, "uncordoned "+strings.Join(done.Uncordoned, ", "), nil)
-		d.retryAfterUncordon(name)
+		ro.events.announce(name, run.ID, lifecycle.Pending, "uncordoned "+strings.Join(done.Uncordoned, ", "), nil)
+		ro.queue.retryAfterUncordon(name)
 	}
 	return done, err
 }
 
-// retryAfterUncordon plans a waiting request again, since the cordon may have been its obstacle.
-func (d *Daemon) retryAfterUncordon(name string) {
-	d.compareSoon(name)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if r := d.requested[name]; r != nil {
-		r.waits, r.problem, r.backoff = "", "", backoff{}
-	}
-}
-
 // withdrawerOf returns nil for a Host that has none.
-func (d *Daemon) withdrawerOf(ctx context.Context, g source.Generation, run storedRun) (withdrawer, error) {
-	l, err := d.leader()
+func (ro *rolloutRunner) withdrawerOf(ctx context.Context, g source.Generation, run storedRun) (withdrawer, error) {
+	l, err := ro.leadership.leader()
 	if err != nil {
 		return nil, err
 	}
-	u, err := d.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: run.Cluster, Config: run.Software == upgrade.SoftwareConfig}, g)
+	u, err := ro.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: run.Cluster, Config: run.Software == upgrade.SoftwareConfig}, g)
 	return u.withdrawer, err
 }
 
 // withdraw returns the title of the rollout. Its entry in the history stays as it is.
-func (d *Daemon) withdraw(ctx context.Context, g source.Generation, u withdrawer, run storedRun) (string, error) {
-	if err := d.noteRevert(g, run); err != nil {
+func (ro *rolloutRunner) withdraw(ctx context.Context, g source.Generation, u withdrawer, run storedRun) (string, error) {
+	if err := ro.noteRevert(g, run); err != nil {
 		return "", err
 	}
 	if _, err := u.Withdraw(ctx, run.ID); err != nil {
@@ -178,21 +167,14 @@ func (d *Daemon) withdraw(ctx context.Context, g source.Generation, u withdrawer
 	}
 	title := rollout.Fill(rollout.Of(run.Software).Title, "{cluster}", run.Cluster, "{to}", run.Target.String())
 	if run.unfinished() {
-		d.announce(run.Cluster, run.ID, lifecycle.Pending, "the "+title+" has ended, because the inventory no longer asks for it", nil)
+		ro.events.announce(run.Cluster, run.ID, lifecycle.Pending, "the "+title+" has ended, because the inventory no longer asks for it", nil)
 	}
-	d.retryUpgrades()
+	ro.queue.retryUpgrades()
 	return title, nil
 }
 
-// compareSoon makes a new comparison and a new probe of a cluster due.
-func (d *Daemon) compareSoon(cluster string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.changes[cluster]++
-}
-
 // noteRevert stores which nodes a withdrawn Talos upgrade has begun with, because the next rollout replaces its records.
-func (d *Daemon) noteRevert(g source.Generation, run storedRun) error {
+func (ro *rolloutRunner) noteRevert(g source.Generation, run storedRun) error {
 	if run.Software != upgrade.SoftwareTalos {
 		return nil
 	}
@@ -205,13 +187,13 @@ func (d *Daemon) noteRevert(g source.Generation, run storedRun) error {
 	if len(revert.From) == 0 { // it was a downgrade itself, or only changed the schematic
 		return nil
 	}
-	_, err := d.registry(g).Update(run.Cluster, func(c *record.Cluster) { c.Revert = revert })
+	_, err := ro.registry(g).Update(run.Cluster, func(c *record.Cluster) { c.Revert = revert })
 	return err
 }
 
 // isRevert reports whether every downgrade of a plan takes back the patch release that a withdrawn upgrade has installed.
-func (d *Daemon) isRevert(g source.Generation, plan upgrade.Plan) bool {
-	c, err := d.registry(g).Find(plan.Cluster)
+func (ro *rolloutRunner) isRevert(g source.Generation, plan upgrade.Plan) bool {
+	c, err := ro.registry(g).Find(plan.Cluster)
 	if err != nil || c.Revert == nil {
 		return false
 	}
@@ -231,12 +213,12 @@ func downgraded(plan upgrade.Plan) []upgrade.PlanNode {
 }
 
 // allowRevert plans those candidates again with a downgrade that the daemon may take back by itself.
-func (d *Daemon) allowRevert(ctx context.Context, g source.Generation, candidates []candidate) []candidate {
-	settings, _ := d.current()
+func (rc *reconciler) allowRevert(ctx context.Context, g source.Generation, candidates []candidate) []candidate {
+	settings := rc.settings.get()
 	for i, c := range candidates {
-		if settings.allows(c.request) && !d.own && len(downgraded(c.plan)) > 0 && d.isRevert(g, c.plan) {
+		if settings.allows(c.request) && !rc.own && len(downgraded(c.plan)) > 0 && rc.rollouts.isRevert(g, c.plan) {
 			c.request.Downgrade = true
-			c.plan, c.err = d.difference(ctx, g, c.request)
+			c.plan, c.err = rc.difference(ctx, g, c.request)
 			candidates[i] = c
 		}
 	}

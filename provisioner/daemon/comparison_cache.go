@@ -1,0 +1,98 @@
+package daemon
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// comparisonCache has the newest comparison of each cluster with the inventory, and knows when the next is due.
+type comparisonCache struct {
+	mu            sync.Mutex
+	newest        map[string]web.Comparison
+	differing     map[string][]stopped // what the rollouts of that comparison would change
+	changes       map[string]int       // counts what makes a new comparison due
+	syncedCommits map[string]string    // the last commit with which the cluster was in sync
+}
+
+func newComparisonCache() *comparisonCache {
+	return &comparisonCache{newest: map[string]web.Comparison{}, differing: map[string][]stopped{}, changes: map[string]int{}, syncedCommits: map[string]string{}}
+}
+
+func (cc *comparisonCache) keepComparison(c web.Comparison, differing []stopped, g source.Generation) {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	cc.newest[c.Cluster] = c
+	cc.differing[c.Cluster] = differing
+	if g.Commit != nil && len(c.Rollouts) == 0 && len(c.Unknown) == 0 {
+		cc.syncedCommits[c.Cluster] = g.Commit.Hash
+	}
+}
+
+// listComparisons returns them by cluster.
+func (cc *comparisonCache) listComparisons() map[string]web.Comparison {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	return maps.Clone(cc.newest)
+}
+
+func (cc *comparisonCache) listDiffering(cluster string) []stopped {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	return cc.differing[cluster]
+}
+
+// compareSoon makes a new comparison and a new probe of a cluster due.
+func (cc *comparisonCache) compareSoon(cluster string) {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	cc.changes[cluster]++
+}
+
+func (cc *comparisonCache) compareAllSoon() {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	for name := range cc.newest {
+		cc.changes[name]++
+	}
+}
+
+func (cc *comparisonCache) countChanges(cluster string) int {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	return cc.changes[cluster]
+}
+
+func (cc *comparisonCache) countAllChanges() (sum int) {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	for _, count := range cc.changes {
+		sum += count
+	}
+	return sum
+}
+
+func (cc *comparisonCache) isBlockedBy(cluster string, code upgrade.Code) bool {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	return slices.ContainsFunc(cc.newest[cluster].Rollouts, func(r web.Rollout) bool {
+		return slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return o.Code == string(code) })
+	})
+}
+
+// findCause returns the range of git with the one commit or merge that has put a cluster out of sync. It is "" after several,
+// because their revert would also take back the good ones.
+func (cc *comparisonCache) findCause(cluster string, g source.Generation) string {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	synced := cc.syncedCommits[cluster]
+	if synced == "" || g.Commit == nil || g.Commit.Parent != synced {
+		return ""
+	}
+	return fmt.Sprintf("%.12s..%.12s", synced, g.Commit.Hash)
+}
