@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rotate"
 	"github.com/talos-provision/provision/internal/setup/bundlefile"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -118,7 +118,7 @@ func (a *app) rotate(ctx context.Context, f rotateFlags) error {
 }
 
 // rotationJob is the jobCommand of a whole rotation. Only the operator's checkout can store a stage, so the passes are the
-// daemon's jobs, and this command leads from one to the next.
+// daemon's jobs, and this command drives them.
 type rotationJob struct {
 	s     *session
 	d     client
@@ -149,47 +149,46 @@ func (j *rotationJob) storeFirst(ctx context.Context) error {
 
 // lead runs the passes that are left.
 func (j *rotationJob) lead(ctx context.Context) error {
-	for j.file.Bundle.Rotation != nil {
-		state := j.file.Bundle.Rotation
-		say(j.s.errOut, "\n%s of the rotation of %s, as stored in %s\n", state.Pass.Describe(), j.flags.Cluster, rootForReports(j.file.Path))
-		pass, err := j.finishPass(ctx)
-		if err != nil {
-			return err
-		}
-		if stale := pass.planned.Rotation.StalePods; state.Pass == rotation.Use && state.KeepPods && !j.mayKeep(stale) {
-			return &statusError{exitRefused, fmt.Sprintf("these pods may still hold the old secrets: %s; restart them, and drop the old secrets with %s", strings.Join(stale, ", "), j.again())}
-		}
-		if err := j.file.Write(ctx, j.file.Bundle.Next(time.Now())); err != nil {
-			return err
-		}
+	err := rotate.RunPasses(ctx, j.file.Bundle, j)
+	if _, paused := errors.AsType[*rotate.PausedError](err); paused {
+		return &statusError{exitRefused, err.Error() + "; restart them, and drop the old secrets with " + j.again()}
 	}
-	return nil
+	if errors.Is(err, rotate.ErrDiffering) {
+		return &statusError{exitFailed, err.Error() + ": see `provision config diff --cluster " + j.flags.Cluster + "`, and continue with " + j.again()}
+	}
+	return err
 }
 
-// maxRollouts limits the rollouts of one pass. It takes more than one if an earlier one must be ended, or the daemon has begun its own.
-const maxRollouts = 5
+// BeginPass implements rotate.Driver.
+func (j *rotationJob) BeginPass(state *rotation.State) {
+	say(j.s.errOut, "\n%s of the rotation of %s, as stored in %s\n", state.Pass.Describe(), j.flags.Cluster, rootForReports(j.file.Path))
+}
 
-// finishPass returns the plan that shows the stored pass as done on every member.
-func (j *rotationJob) finishPass(ctx context.Context) (*passJob, error) {
-	for range maxRollouts {
-		pass := &passJob{rolloutJob{s: j.s, d: j.d, request: j.flags.UpgradeRequest}, j}
-		err := j.s.runJob(ctx, j.d, pass)
-		j.flags.OutsideWindow = pass.request.OutsideWindow
-		switch {
-		case errors.Is(err, errPassDone):
-			return pass, nil
-		case errors.Is(err, errInterruptedEarly): // that is only true of this rollout
-			return nil, &statusError{exitInterrupted, fmt.Sprintf("interrupted: %s has the unfinished rotation; continue it with %s", rootForReports(j.file.Path), j.again())}
-		case err == nil, pass.wasWithdrawn():
-		case errors.Is(err, web.ErrBusy), errors.Is(err, web.ErrPlanChanged):
-			if err := j.followDaemon(ctx, pass, err); err != nil {
-				return nil, err
-			}
-		default:
-			return nil, err
+// StoreStage implements rotate.Driver.
+func (j *rotationJob) StoreStage(ctx context.Context, next *rotation.Bundle) error {
+	return j.file.Write(ctx, next)
+}
+
+// RunRollout implements rotate.Driver.
+func (j *rotationJob) RunRollout(ctx context.Context) (progress rotate.Progress, err error) {
+	pass := &passJob{rolloutJob{s: j.s, d: j.d, request: j.flags.UpgradeRequest}, j}
+	err = j.s.runJob(ctx, j.d, pass)
+	j.flags.OutsideWindow = pass.request.OutsideWindow
+	switch {
+	case errors.Is(err, errPassDone):
+		progress.Done = true
+		if stale := pass.planned.Rotation.StalePods; !j.mayKeep(stale) {
+			progress.StalePods = stale
 		}
+		return progress, nil
+	case errors.Is(err, errInterruptedEarly): // that is only true of this rollout
+		return progress, &statusError{exitInterrupted, fmt.Sprintf("interrupted: %s has the unfinished rotation; continue it with %s", rootForReports(j.file.Path), j.again())}
+	case err == nil, pass.wasWithdrawn():
+		return progress, nil
+	case errors.Is(err, web.ErrBusy), errors.Is(err, web.ErrPlanChanged):
+		return progress, j.followDaemon(ctx, pass, err)
 	}
-	return nil, &statusError{exitFailed, "the nodes keep differing from the pass: see `provision config diff --cluster " + j.flags.Cluster + "`, and continue with " + j.again()}
+	return progress, err
 }
 
 // wasWithdrawn reports whether the rollout has stopped because the inventory no longer asks for it. An older daemon does

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strings"
 
 	"gopkg.in/yaml.v3"
 
@@ -16,20 +14,9 @@ import (
 	"github.com/talos-provision/provision/inventory/source"
 )
 
-// checkReach returns what a commit names on this host without permission. folder is its inventory.
-func checkReach(g settings.Git, remedy reach.Remedy, folder string, nodes []inventory.Node) inventory.Findings {
-	switch {
-	case g.URL == "":
-		return nil
-	case len(g.VerifyKeys) > 0:
-		return reach.Allowed(g.Allow).Misdirected(remedy, nodes)
-	}
-	return reach.Allowed(g.Allow).Refusals(remedy, repositoryOf(g, folder), folder, nodes)
-}
-
-// repositoryOf returns the top of the checkout whose inventory is in a folder.
-func repositoryOf(g settings.Git, folder string) string {
-	return strings.TrimSuffix(folder, filepath.Join("/", g.Path))
+// policyOf returns what the settings let a commit name on this host.
+func policyOf(g settings.Git) reach.Policy {
+	return reach.Policy{FromGit: g.URL != "", Verified: len(g.VerifyKeys) > 0, Path: g.Path, Allowed: g.Allow}
 }
 
 // inherited returns what the daemon allows beside serve.git.allow, and warns of it.
@@ -45,7 +32,7 @@ func (s *session) inherited(ctx context.Context, src *source.Source) reach.Allow
 			return nil // the source reports it
 		}
 		workdir, _ := os.Getwd()
-		return reach.Needed(repositoryOf(g, folder), folder, workdir, tree.Nodes)
+		return reach.Needed(policyOf(g).FindRepository(folder), folder, workdir, tree.Nodes)
 	})
 	if err != nil {
 		s.log.Warn("cannot keep the permissions that predate serve.git.allow", "error", err)
@@ -66,10 +53,10 @@ func (f *followed) password(ctx context.Context, b inventory.BMC) (string, error
 		return f.session.password(ctx, b)
 	}
 	// The node of a job may be from an older commit, in which the path meant another file.
-	if refused := checkReach(git, reach.Remedy{}, folder, []inventory.Node{{BMC: inventory.BMC{PasswordFile: b.PasswordFile}}}); len(refused) > 0 {
+	if refused := policyOf(git).CheckReach(reach.Remedy{}, folder, []inventory.Node{{BMC: inventory.BMC{PasswordFile: b.PasswordFile}}}); len(refused) > 0 {
 		return "", fmt.Errorf("%w: the commit in use no longer has the password file %s: start the job again", bmc.ErrNoAccount, b.PasswordFile)
 	}
-	if file := reach.Allowed(git.Allow).CommittedPassword(repositoryOf(git, folder), folder, b.PasswordFile); file != "" {
+	if file := reach.Allowed(git.Allow).CommittedPassword(policyOf(git).FindRepository(folder), folder, b.PasswordFile); file != "" {
 		b.PasswordFile = file
 	}
 	return f.session.password(ctx, b)

@@ -127,7 +127,7 @@ func (d *daemonSetup) allowedIn(workdir string) reach.Allowed {
 }
 
 func (d *daemonSetup) needed(workdir string) reach.Allowed {
-	return reach.Needed(cmp.Or(d.top, repositoryOf(d.git, d.folder)), d.folder, workdir, d.tree.Nodes)
+	return reach.Needed(cmp.Or(d.top, policyOf(d.git).FindRepository(d.folder)), d.folder, workdir, d.tree.Nodes)
 }
 
 func (d *daemonSetup) text() ([]byte, error) {

@@ -101,7 +101,7 @@ func (d *daemonSetup) trial(ctx context.Context) (*source.Refusal, error) {
 	src, err := NewGitSource(c.Serve.Git, dir, source.Options{Log: d.log, Check: func(folder string, nodes []inventory.Node) inventory.Findings {
 		findings := check(folder, nodes)
 		for i := range findings { // the checkout is gone when a person reads them
-			findings[i].Message = strings.ReplaceAll(findings[i].Message, repositoryOf(judged, folder)+"/", "")
+			findings[i].Message = strings.ReplaceAll(findings[i].Message, policyOf(judged).FindRepository(folder)+"/", "")
 		}
 		return findings
 	}})

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
@@ -85,13 +84,13 @@ func (f *followed) readAllowlist() (settings.Git, reach.Remedy) {
 // inventoryCheck returns what a daemon checks beyond the node files.
 func inventoryCheck(c *settings.File, allowlist func() (settings.Git, reach.Remedy), log *slog.Logger) func(string, []inventory.Node) inventory.Findings {
 	configs := &machineconfig.Reviewer{Log: log, InstallsOnly: !c.Serve.AutoConfigure}
+	checkConfigs := func(folder string, nodes []inventory.Node) inventory.Findings {
+		return configs.Check(machineconfig.Source{Inventory: folder}, nodes)
+	}
+	checkDrivers := func(_ string, nodes []inventory.Node) inventory.Findings { return c.PowerDrivers.CheckNodes(nodes) }
 	return func(folder string, nodes []inventory.Node) inventory.Findings {
 		git, remedy := allowlist()
-		if refused := checkReach(git, remedy, folder, nodes); len(refused) > 0 {
-			return refused // the other checks would read the files
-		}
-		return slices.Concat(configs.Check(machineconfig.Source{Inventory: folder}, nodes), custom.CheckJobs(folder, nodes), checkStepFiles(folder, nodes),
-			c.PowerDrivers.CheckNodes(nodes))
+		return policyOf(git).CheckCommit(remedy, folder, nodes, checkConfigs, custom.CheckJobs, checkStepFiles, checkDrivers)
 	}
 }
 

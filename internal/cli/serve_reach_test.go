@@ -27,7 +27,7 @@ func TestOnlyCommitsThatAreNotVerifiedNeedAPermission(t *testing.T) {
 		"beside the repository":   {settings.Git{URL: url, Path: "site/nodes/"}, "/tree/site/nodes", "../../../a", true},
 		"allowed by the operator": {settings.Git{URL: url, Allow: map[string][]string{"machineConfig": {"/host"}}}, "/tree", "/host/a", false},
 	} {
-		if found := checkReach(tt.from, reach.Remedy{}, tt.folder, []inventory.Node{{Name: "n1", MachineConfig: tt.config}}); found.HasErrors() != tt.refused {
+		if found := policyOf(tt.from).CheckReach(reach.Remedy{}, tt.folder, []inventory.Node{{Name: "n1", MachineConfig: tt.config}}); found.HasErrors() != tt.refused {
 			t.Errorf("%s: found %v, want it refused: %t", name, found, tt.refused)
 		}
 	}
@@ -37,7 +37,7 @@ func TestASignedCommitOnlyNamesListedBMCs(t *testing.T) {
 	t.Parallel()
 	git := settings.Git{URL: "https://git.example/nodes", VerifyKeys: []string{"keys"}, Allow: map[string][]string{"bmc.address": {"10.9.0.0/24"}}}
 	for address, refused := range map[string]bool{"10.9.0.7": false, "10.90.0.7": true} {
-		if found := checkReach(git, reach.Remedy{}, "/tree", []inventory.Node{{Name: "n1", BMC: inventory.BMC{Address: address}}}); found.HasErrors() != refused {
+		if found := policyOf(git).CheckReach(reach.Remedy{}, "/tree", []inventory.Node{{Name: "n1", BMC: inventory.BMC{Address: address}}}); found.HasErrors() != refused {
 			t.Errorf("%s: found %v, want it refused: %t", address, found, refused)
 		}
 	}

@@ -154,7 +154,7 @@ func (d *daemonSettings) outdatedKeys(f generated.File, status source.Status) []
 	if f.Origin.Source == "" || status.Good.Commit == nil || status.Refusal != nil && status.Refusal.Reason != source.Unreachable {
 		return nil
 	}
-	committed, err := os.OpenInRoot(repositoryOf(d.s.config.Serve.Git, status.Good.Folder), f.Origin.Source)
+	committed, err := os.OpenInRoot(policyOf(d.s.config.Serve.Git).FindRepository(status.Good.Folder), f.Origin.Source)
 	if err != nil { // a missing file is no order to remove its settings (I20)
 		return nil
 	}

@@ -4,6 +4,6 @@
 // This area may import these packages of the module, and those below them:
 //
 //	internal/input internal/util internal/config/diskinfo internal/cluster/record internal/cluster/verdict internal/cluster/workloads
-//	provisioner/clock provisioner/machineconfig provisioner/machines provisioner/store provisioner/talos provisioner/upgrade
+//	provisioner/clock provisioner/machineconfig provisioner/machines provisioner/store provisioner/talos
 //	bmc inventory
 package safety

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/internal/safety/guard"
 )
 
 // Upgrader is a Cluster as package upgrade uses it.
@@ -18,24 +18,18 @@ type Upgrader struct {
 	Lease LockOptions
 }
 
-var (
-	_ upgrade.Kubernetes   = Upgrader{}
-	_ upgrade.DrainChecker = Upgrader{}
-	_ upgrade.Locker       = Upgrader{}
-)
-
 // Version implements upgrade.Kubernetes.
 func (u Upgrader) Version(ctx context.Context) (string, error) { return u.Cluster.ServerVersion(ctx) }
 
 // Nodes implements upgrade.Kubernetes.
-func (u Upgrader) Nodes(ctx context.Context) ([]upgrade.KubernetesNode, error) {
+func (u Upgrader) Nodes(ctx context.Context) ([]guard.KubernetesNode, error) {
 	nodes, err := u.Cluster.Nodes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	found := make([]upgrade.KubernetesNode, 0, len(nodes))
+	found := make([]guard.KubernetesNode, 0, len(nodes))
 	for _, n := range nodes {
-		found = append(found, upgrade.KubernetesNode{
+		found = append(found, guard.KubernetesNode{
 			Name: n.Name, Addresses: n.Addresses, Kubelet: n.Kubelet, Ready: n.Ready, Unschedulable: n.Unschedulable, Ours: n.Ours,
 			Labels: n.Labels, Taints: n.Taints,
 		})
@@ -104,7 +98,7 @@ func (u Upgrader) drainOptions(timeout time.Duration, progress func(string)) Dra
 func (u Upgrader) Attached(ctx context.Context, node string) ([]string, error) {
 	volumes, err := u.Cluster.Attached(ctx, node)
 	if errors.Is(err, ErrForbidden) {
-		err = fmt.Errorf("%w: %w", upgrade.ErrVolumesHidden, err)
+		err = fmt.Errorf("%w: %w", guard.ErrVolumesHidden, err)
 	}
 	return volumes, err
 }
@@ -116,7 +110,7 @@ func (u Upgrader) Lock(ctx context.Context, _, holder string) (func(context.Cont
 	lock, err := u.Cluster.Lock(ctx, o)
 	var locked *LockedError
 	if errors.As(err, &locked) {
-		return nil, fmt.Errorf("%w: %w", upgrade.ErrLocked, err)
+		return nil, fmt.Errorf("%w: %w", guard.ErrLocked, err)
 	}
 	if err != nil {
 		return nil, err

@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/talos-provision/provision/internal/safety/guard"
@@ -67,18 +66,9 @@ func CheckDrains(ctx context.Context, k Kubernetes) (all, unevictable map[string
 // ErrVolumesHidden is returned if the user of the kubeconfig may drain nodes, but not see their volumes.
 var ErrVolumesHidden = guard.ErrVolumesHidden
 
-// KubernetesNode is a Node object.
-type KubernetesNode struct {
-	Name      string
-	Addresses []string
-	// Kubelet is the version of the kubelet, such as v1.36.3.
-	Kubelet string
-	Ready   bool
-	// Unschedulable is true if the node is cordoned. Ours is true if this program cordoned it.
-	Unschedulable, Ours bool
-	// Labels and Taints are by their keys. A taint has the form "value:effect".
-	Labels, Taints map[string]string
-}
+// KubernetesNode is a Node object: its Name, Addresses, Labels and Taints, the version of its Kubelet, and whether it is Ready,
+// Unschedulable, and cordoned by this program (Ours).
+type KubernetesNode = guard.KubernetesNode
 
 // BMC helps with a machine that did not come back after a reboot.
 type BMC interface {
@@ -89,7 +79,7 @@ type BMC interface {
 }
 
 // ErrLocked is returned by a Locker if another controller upgrades the cluster.
-var ErrLocked = errors.New("another rollout of this cluster is running")
+var ErrLocked = guard.ErrLocked
 
 // Locker prevents two upgrades of one cluster. A lock ends with the process that holds it, or soon after, also
 // if the process is killed.

@@ -1,8 +1,7 @@
 package upgrade
 
 import (
-	"slices"
-
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -21,20 +20,6 @@ type Spare struct {
 // SpareOf says whether etcd can lose the control plane whose member leaves selects. The reasons against it are those
 // against an upgrade, as the other control planes report them. It is no reason that two of three members remain.
 func SpareOf(others []string, etcd Etcd, leaves func(talos.Member) bool, maxLag uint64) Spare {
-	var s Spare
-	etcd.Members = slices.DeleteFunc(slices.Clone(etcd.Members), func(m talos.Member) bool {
-		if !leaves(m) {
-			return false
-		}
-		s.Member = m.ID
-		return true
-	})
-	s.Left = len(etcd.Members)
-	s.Findings = slices.DeleteFunc(EtcdFindings(others, etcd, maxLag), func(f Finding) bool { return f.Code == CodeEtcdTwo })
-	for _, name := range others {
-		if status, asked := etcd.Status[name]; asked && status.Err == nil {
-			s.By = name
-		}
-	}
-	return s
+	s := verdict.SpareOf(others, etcd, leaves, maxLag)
+	return Spare{Member: s.Member, By: s.By, Left: s.Left, Findings: fromVerdict(s.Findings...)}
 }

@@ -36,9 +36,7 @@ func fromVerdict(found ...verdict.Finding) (all []Finding) {
 			code = CodeUnreachable
 		}
 		converted := Find(code, f.Node, "%s", f.Text)
-		if f.Hint != f.Code.Hint() {
-			converted.Hint = f.Hint
-		}
+		converted.Hint = verdict.ChooseHint(f, converted.Hint)
 		all = append(all, converted)
 	}
 	return all

@@ -121,6 +121,14 @@ func find(code Code, node, format string, args ...any) Finding {
 	return Finding{Code: code, Status: meanings[code].status, Node: node, Text: fmt.Sprintf(format, args...), Hint: code.Hint()}
 }
 
+// ChooseHint returns a reader's own hint for the code, unless the finding has a more specific one.
+func ChooseHint(f Finding, general string) string {
+	if f.Hint == f.Code.Hint() {
+		return general
+	}
+	return f.Hint
+}
+
 func (f Finding) about(subject string) Finding {
 	f.Subject = subject
 	return f

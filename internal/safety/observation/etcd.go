@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // etcdCall limits a question to a control plane. maxRaftLag is how many entries a member may be behind.
@@ -26,7 +26,7 @@ type Etcd struct {
 	Left int
 	// Findings say why the other members cannot do without it (I13). Absent are the control planes of the
 	// inventory that are not members.
-	Findings []upgrade.Finding
+	Findings []verdict.Finding
 	Absent   []string
 	// By is another control plane that can remove the member, or nil.
 	By *Machine
@@ -44,14 +44,14 @@ func (o *Observer) readEtcd(ctx context.Context, m *Machine) error {
 	m.Refusing = refusing(m, peers)
 	admin := o.Admin(m.Node)
 	if m.Etcd.Last = len(peers) == 0; err != nil || admin == nil {
-		m.Etcd.Findings = []upgrade.Finding{upgrade.Find(upgrade.CodeEtcdUnreachable, "", "etcd cannot be queried, because the inventory has no talosconfig")}
+		m.Etcd.Findings = []verdict.Finding{verdict.EtcdOutOfReach("etcd cannot be queried, because the inventory has no talosconfig")}
 		return err
 	}
-	asked := make([]upgrade.EtcdNode, 0, len(peers))
+	asked := make([]verdict.EtcdNode, 0, len(peers))
 	for _, p := range peers {
-		asked = append(asked, upgrade.EtcdNode{Name: p.Node.Name, Host: p.Host, API: admin})
+		asked = append(asked, verdict.EtcdNode{Name: p.Node.Name, Host: p.Host, API: admin})
 	}
-	etcd := upgrade.SurveyEtcd(ctx, asked, parallel, etcdCall)
+	etcd := verdict.SurveyEtcd(ctx, asked, parallel, etcdCall)
 	var own talos.MemberStatus
 	if m.System == Configured {
 		own, _ = admin.EtcdStatus(ctx, m.Host) // without it, its name and address tell
@@ -98,7 +98,7 @@ func (o *Observer) peers(ctx context.Context, m *Machine) ([]*Machine, error) {
 
 // membership returns a function that says which member of etcd a machine is. A member's own word goes
 // before its name and address.
-func membership(m *Machine, ownID uint64, etcd upgrade.Etcd) func(*Machine) func(talos.Member) bool {
+func membership(m *Machine, ownID uint64, etcd verdict.Etcd) func(*Machine) func(talos.Member) bool {
 	told := map[uint64]string{} // the peer that says it is this member
 	for name, status := range etcd.Status {
 		if status.Err == nil {
@@ -119,7 +119,7 @@ func membership(m *Machine, ownID uint64, etcd upgrade.Etcd) func(*Machine) func
 }
 
 // fill divides the members of etcd between the machine and its peers.
-func (e *Etcd) fill(m *Machine, ownID uint64, peers []*Machine, etcd upgrade.Etcd) {
+func (e *Etcd) fill(m *Machine, ownID uint64, peers []*Machine, etcd verdict.Etcd) {
 	of := membership(m, ownID, etcd)
 	var members []string
 	for _, p := range peers {
@@ -133,7 +133,7 @@ func (e *Etcd) fill(m *Machine, ownID uint64, peers []*Machine, etcd upgrade.Etc
 			e.Absent = append(e.Absent, p.Node.Name)
 		}
 	}
-	spare := upgrade.SpareOf(members, etcd, of(m), maxRaftLag)
+	spare := verdict.SpareOf(members, etcd, of(m), maxRaftLag)
 	e.ID, e.Left, e.Findings = spare.Member, spare.Left, spare.Findings
 	switch {
 	case e.ID != 0:
@@ -142,6 +142,6 @@ func (e *Etcd) fill(m *Machine, ownID uint64, peers []*Machine, etcd upgrade.Etc
 		e.Member = No
 	}
 	if e.Member == Yes && e.By == nil && len(e.Findings) == 0 {
-		e.Findings = append(e.Findings, upgrade.Find(upgrade.CodeEtcdUnreachable, "", "no other control plane has a verified identity, so none can remove the member"))
+		e.Findings = append(e.Findings, verdict.EtcdOutOfReach("no other control plane has a verified identity, so none can remove the member"))
 	}
 }

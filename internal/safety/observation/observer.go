@@ -9,19 +9,19 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // Admin asks configured nodes with the certificate of their cluster.
 type Admin interface {
 	Inspect(ctx context.Context, host string) talos.Running
-	upgrade.EtcdAPI
+	verdict.EtcdAPI
 	Endpoints() []string
 	Members(ctx context.Context, host string) ([]talos.ClusterMember, error)
 	Disks(ctx context.Context, host string) ([]talos.Disk, error)

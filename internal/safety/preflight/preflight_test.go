@@ -13,11 +13,11 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 type (
@@ -39,7 +39,7 @@ var (
 	usedVar      = talos.Volume{Name: "EPHEMERAL", ID: "EPHEMERAL", Kind: talos.SystemVolume, Disk: "/dev/sda", Device: "/dev/sda4"}
 	directory    = talos.Volume{Name: "data", Kind: talos.UserVolume, Disk: "/dev/sda", Device: "/dev/sda4"}
 	sealed       = talos.Volume{Name: "data", ID: "u-data", Kind: talos.UserVolume, Disk: "/dev/sdb", Device: "/dev/sdb1", LockedToState: true}
-	sick         = []upgrade.Finding{{Text: "is behind"}}
+	sick         = []verdict.Finding{{Text: "is behind"}}
 )
 
 var (

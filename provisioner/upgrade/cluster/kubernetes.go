@@ -40,6 +40,12 @@ func (u *Upgrade) reachKubernetes(ctx context.Context, o *upgrade.Options) error
 	return nil
 }
 
+var (
+	_ upgrade.Kubernetes   = kubernetes.Upgrader{}
+	_ upgrade.DrainChecker = kubernetes.Upgrader{}
+	_ upgrade.Locker       = kubernetes.Upgrader{}
+)
+
 func (u *Upgrade) upgrader(cluster *kubernetes.Cluster) kubernetes.Upgrader {
 	return kubernetes.Upgrader{
 		Cluster: cluster,

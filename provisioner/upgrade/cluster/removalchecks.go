@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/internal/util/fault"
@@ -70,7 +71,11 @@ func (r *Removal) findings(s situation) []upgrade.Finding {
 	_, refusals := preflight.Check(s.Machine, r.action(), r.consent(s, s.disks.all))
 	for _, refusal := range refusals {
 		if refusal.Code == preflight.CodeEtcd && len(s.Etcd.Findings) > 0 {
-			found = append(found, s.Etcd.Findings...) // each has a code and a remedy of its own
+			for _, f := range s.Etcd.Findings { // each has a code and a remedy of its own
+				converted := upgrade.Find(upgrade.Code(f.Code), f.Node, "%s", f.Text)
+				converted.Hint = verdict.ChooseHint(f, converted.Hint)
+				found = append(found, converted)
+			}
 			continue
 		}
 		found = append(found, r.preflightFindings(refusal)...)
