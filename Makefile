@@ -111,6 +111,7 @@ e2e-vm: deps-vm ## Install, upgrade, roll back and wipe real Talos on a machine 
 chaos: deps ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make, and as many stops of a daemon
 	$(STATIC) CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos
 	$(STATIC) CHAOS_SEEDS=all MODEL_SEEDS=2000 go test -count=1 -timeout 180m -run 'TestNeverLosesQuorum|TestI17' ./provisioner/upgrade
+	$(STATIC) E2E=required JOB_POINTS=all go test -count=1 -timeout 600m -parallel 4 -run TestI29AnInterruptedJob ./e2e/cli
 	$(STATIC) PREFLIGHT=all go test -count=1 -timeout 60m ./internal/safety/preflight
 	$(STATIC) MODEL_SEEDS=2000 go test -count=1 -timeout 60m -run TestModel ./provisioner/install
 	$(STATIC) WORLD_SEEDS='$(or $(WORLDS),1-100)' go test -count=1 -timeout 120m -parallel 4 -v -run TestWorlds ./e2e/chaos

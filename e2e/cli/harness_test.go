@@ -35,6 +35,9 @@ const asProvision = "TEST_AS_PROVISION"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asProvision) != "" {
+		if path := os.Getenv(failpointFile); path != "" {
+			setFailpoint(path)
+		}
 		os.Exit(cli.Main("dev"))
 	}
 	os.Exit(clitest.RunWithOwnStateHome(m))

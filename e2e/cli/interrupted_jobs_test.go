@@ -65,7 +65,7 @@ func TestI24AKilledRemovalIsShownAndCanBeEndedWithoutItsFile(t *testing.T) {
 	if err := os.Remove(filepath.Join(folderOf(s.Fleet), "nodes/prod/node-02.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	s.provision("resume", "--yes").says(t, exitUsage, "no longer a member", "--exclude node-02")
+	s.provision("resume", "--yes").says(t, exitUsage, "no longer a member", "--abandon")
 	s.provision("resume", "--exclude", "node-02").says(t, exitDone)
 	if c := shownCondition(t, s.Fleet); len(c.Blockers) > 0 {
 		t.Errorf("the condition is %+v", c)

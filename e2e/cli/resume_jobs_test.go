@@ -22,7 +22,7 @@ func TestI18ResumeContinuesAJobWithTheFlagsThatBeganIt(t *testing.T) {
 	for line, afterSwap := range map[string]string{
 		"remove node-02 --wipe-data-disks=zeroes":                      "another machine",
 		"wipe node-02 --disk vdb --method zeroes":                      "another machine",
-		"install --reinstall node-02,node-03 --wipe-data-disks=zeroes": "job on node-[03-04];",
+		"install --reinstall node-02,node-03 --wipe-data-disks=zeroes": "installation of node-[03-04];",
 	} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()

@@ -26,6 +26,7 @@ type daemonAPI interface {
 	web.SurvivorSaver
 	web.Suspender
 	web.Wiper
+	AbandonJob(ctx context.Context, cluster, id string) (web.AbandonedJob, error)
 	PendingRestores(ctx context.Context) (web.PendingRestores, error)
 	WaitRestore(ctx context.Context, id string) (web.RestoreInfo, error)
 	WaitWipe(ctx context.Context, id string) (web.WipeInfo, error)

@@ -20,6 +20,7 @@ import (
 
 func resumeCommand(a *app) *cobra.Command {
 	var changes web.UpgradeRequest
+	var abandons, identity string
 	c := &cobra.Command{
 		Use:   "resume",
 		Short: "Continue what was stopped or has failed, and lift the suspensions of a cluster",
@@ -27,7 +28,9 @@ func resumeCommand(a *app) *cobra.Command {
 with the flags that began it, after showing the plan. Without a terminal, it needs --yes only
 if that plan has more than was approved before. A config that a node has rolled back is tried
 again. An installation, a removal, a wipe or an etcd restore is planned again with its
-flags, and always needs a confirmation. --exclude NODE gives up the removal or wipe of that node.
+flags, and always needs a confirmation. If another job or a suspension has come since,
+resume leaves it alone, and prints the command that continues it.
+--abandon gives up a job of any kind. status shows the open jobs, each with that command.
 A daemon fetches first. resume refuses while it rejects a commit, or lacks your edits.
 
 If the inventory no longer asks for the rollout, resume ends it instead. Healthy nodes
@@ -40,12 +43,15 @@ inventory error; 3 the work cannot continue, or was not confirmed; 130 interrupt
   provision resume --cluster k8s-prod`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("abandon") && abandons == "" { // an unset variable must not continue the job instead
+				return usageError("--abandon is empty: name a job that `provision status` shows")
+			}
 			s, err := a.openForCluster(cmd.Context())
 			if err != nil {
 				return err
 			}
 			changes.Exclude = a.flags.exclude
-			r := &resumption{s: s, changes: changes, flags: givenFlags(cmd), prints: s.asJSON, out: a.out}
+			r := &resumption{s: s, changes: changes, abandons: abandons, identity: identity, flags: givenFlags(cmd), prints: s.asJSON, out: a.out}
 			if r.prints { // programs expect one list on stdout
 				s.asJSON, a.out = false, a.errOut
 			}
@@ -59,6 +65,8 @@ inventory error; 3 the work cannot continue, or was not confirmed; 130 interrupt
 	p.BoolVar(&changes.NoHealth, "no-health", false, "skip Talos' own health check, and ignore failing controllers and diagnostics")
 	p.BoolVar(&changes.NoSnapshot, "no-snapshot", false, noSnapshotUsage)
 	p.StringVar(&changes.Manifests, "manifests", "", "how to sync the Talos bootstrap manifests: prune, apply or skip (default as before)")
+	p.StringVar(&abandons, "abandon", "", "give up the open job with this `id` instead; no machine is touched")
+	addIdentity(c, &identity)
 	a.addYes(c, "continue without confirmation")
 	return c
 }
@@ -69,6 +77,8 @@ type resumption struct {
 	// changes has the flags that amend those of the stopped rollout, and flags their names.
 	changes web.UpgradeRequest
 	flags   []string
+	// abandons is the ID of the job to give up, and identity the key file for a restore.
+	abandons, identity string
 	// prints is true if the lifted suspensions go to out as data.
 	prints bool
 	out    io.Writer
@@ -80,21 +90,19 @@ type resumption struct {
 
 func (r *resumption) run(ctx context.Context) (err error) {
 	s, n := r.s, r.s.needToSuspend()
+	if r.abandons != "" {
+		return r.printLifted(r.abandonJob(ctx))
+	}
 	if err := s.withInventory(ctx, need{duty: daemon.Reads, read: n.read}, r.read); err != nil {
 		return err
 	}
+	if r.changes.Exclude != "" && r.plan.Rollout == nil {
+		return r.printLifted(r.abandonExcluded(ctx))
+	}
+	defer r.tellOvertaken()
 	switch {
-	case r.findJobNodes() != "" && r.changes.Exclude == r.findJobNodes():
-		return r.printLifted(r.giveUpJob(ctx))
-	case r.findJobNodes() != "" && r.changes.Exclude != "":
-		giveUp := s.flags
-		giveUp.exclude = r.findJobNodes()
-		return usageError("the unfinished job on %s can only be continued or given up as a whole: to spare a node, give it up with `%s`, and start a new one",
-			giveUp.exclude, giveUp.propose("resume"))
-	case r.plan.Rollout == nil && r.changes.Exclude != "":
-		return usageError("--exclude %s has no effect, because %s has no rollout to continue: omit it", r.changes.Exclude, s.flags.cluster)
-	case r.findJobNodes() != "" || r.before.Has(web.BlockerRestore):
-		return r.printLifted(r.continueJob(ctx))
+	case r.continuesOrder():
+		return r.printLifted(r.continueOrder(ctx))
 	case r.plan.Rollout != nil:
 		n.duty, n.inUse, n.read = s.unlessDry(dutyOf(*r.plan.Rollout)), exitRefused, func() error { return s.readNodes("") }
 		err = s.withInventory(ctx, n, r.continueRollout)
@@ -106,9 +114,6 @@ func (r *resumption) run(ctx context.Context) (err error) {
 		fallthrough
 	default:
 		err = s.withInventory(ctx, n, r.liftAndCleanUp)
-	}
-	if err == nil && r.before.Has(web.BlockerInstallStopped) && r.plan.Install != nil {
-		err = r.continueInstall(ctx)
 	}
 	return r.printLifted(err)
 }
@@ -130,6 +135,9 @@ func (r *resumption) read(ctx context.Context, d client) error {
 	r.before = *cmp.Or(c, &web.Condition{})
 	if r.plan, err = d.PlanResume(ctx, r.s.flags.cluster); errors.Is(err, web.ErrNotFound) { // an older daemon only lifts suspensions
 		return nil
+	}
+	if r.plan.Job == "" && !r.before.Has(web.BlockerInstallStopped) { // an older daemon also returns one that was given up
+		r.plan.Install = nil
 	}
 	return err
 }
@@ -198,11 +206,6 @@ func (r *resumption) liftAndCleanUp(ctx context.Context, d client) (err error) {
 	}
 	if len(r.lifted) == 0 && !r.cleansUp() {
 		say(s.errOut, "%s is not suspended\n", s.flags.cluster)
-	}
-	for _, b := range r.before.Blockers {
-		if b.Code == web.BlockerRemoval { // an earlier release has begun it, and stored no request
-			say(s.errOut, "%s: resume does not continue it\n  -> %s: %s\n", b.Message, b.Hint, b.Command)
-		}
 	}
 	if !r.cleansUp() { // otherwise the daemon has yet to look again
 		s.tellCondition(ctx, d)

@@ -3,35 +3,50 @@ package cli
 import (
 	"context"
 	"slices"
+	"strings"
 
-	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// This file continues the jobs that destroy data. Each is planned and confirmed again, like the command that began it (I15).
+// This file continues the jobs that write to disks. Each is planned and confirmed again, like the command that began it (I15).
 
-// findJobNodes returns the nodes of the unfinished removal, wipe or reinstallation, or "".
-func (r *resumption) findJobNodes() string {
-	switch {
-	case r.plan.Removal != nil:
-		return r.plan.Removal.Node
-	case r.plan.Wipe != nil:
-		return r.plan.Wipe.Node
-	case r.reinstalls():
-		return r.plan.Install.Reinstall
-	}
-	return ""
+// continuesOrder reports whether the daemon has chosen an installation, a removal, a wipe or a restore.
+func (r *resumption) continuesOrder() bool {
+	p := r.plan
+	return p.Install != nil || p.Removal != nil || p.Wipe != nil || p.Restore != nil
 }
 
-// continueJob finishes a removal, a wipe, a reinstallation or a restore. Only then does it lift the suspensions, so that no rollout gets in its way.
-func (r *resumption) continueJob(ctx context.Context) error {
+// findOpenJob returns the zero value for an ID that an older daemon has not listed.
+func (r *resumption) findOpenJob(id string) (found web.OpenJob) {
+	for _, j := range r.plan.Open {
+		if j.ID == id {
+			found = j
+		}
+	}
+	return found
+}
+
+// tellOvertaken names the jobs that resume leaves alone.
+func (r *resumption) tellOvertaken() {
+	location := quotedWords(r.s.flags.location())
+	for _, j := range r.plan.Open {
+		if j.Overtaken {
+			say(r.s.errOut, "%s is unfinished, and resume has left it alone, because another job or a suspension has come since\n  -> continue it with `%s`, or give it up with `%s`\n",
+				rollout.NameJob(j.Kind, j.ID, j.Nodes), strings.TrimSpace(j.Command+" "+location), r.proposeAbandon(j.ID))
+		}
+	}
+}
+
+// continueOrder finishes the job. Only then does it lift the suspensions, so that no rollout gets in its way.
+func (r *resumption) continueOrder(ctx context.Context) error {
 	s := r.s
 	earlier, err := askDaemon(ctx, s, func(d client) ([]web.Suspension, error) { return d.suspensions(ctx, s.flags.cluster) })
 	if err != nil {
 		return err
 	}
-	if nodes := r.findJobNodes(); nodes != "" {
-		say(s.errOut, "continuing the unfinished job on %s; to give it up instead, run `%s`\n", nodes, s.flags.propose("resume", "--exclude", nodes))
+	if j := r.findOpenJob(r.plan.Job); j.ID != "" {
+		say(s.errOut, "continuing %s; to give it up instead, run `%s`\n", rollout.NameJob(j.Kind, j.ID, j.Nodes), r.proposeAbandon(j.ID))
 	}
 	switch removal, wipe := r.plan.Removal, r.plan.Wipe; {
 	case removal != nil:
@@ -43,10 +58,10 @@ func (r *resumption) continueJob(ctx context.Context) error {
 		wipe.NoSnapshot = wipe.NoSnapshot || r.changes.NoSnapshot
 		wipe.NoHealth = wipe.NoHealth || r.changes.NoHealth
 		err = s.runWipe(ctx, wipe, r.readInventory, "")
-	case r.reinstalls():
+	case r.plan.Install != nil:
 		err = r.continueInstall(ctx)
-	default: // the cluster's record has its snapshot and its flags
-		err = s.restoreCluster(ctx, restoreFlags{})
+	default:
+		err = s.restoreCluster(ctx, restoreFlags{RestoreRequest: *r.plan.Restore, identity: r.identity})
 	}
 	if err != nil || s.flags.dryRun {
 		return err
@@ -78,36 +93,10 @@ func (r *resumption) liftUnlessRenewed(ctx context.Context, d client, earlier []
 	return r.lift(ctx, d)
 }
 
-func (r *resumption) giveUpJob(ctx context.Context) error {
-	s, node := r.s, r.findJobNodes()
-	if s.flags.dryRun {
-		return tell(s.out, "The unfinished job on %s would be given up, and the suspensions lifted.\n", node)
-	}
-	n := s.needToSuspend()
-	n.duty, n.inUse = daemon.Works, exitRefused
-	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {
-		errCleanUp := r.cleanUp(ctx, d)
-		if err := r.lift(ctx, d); err != nil {
-			return err
-		}
-		say(s.errOut, "gave up the unfinished job on %s; its finished steps are not undone\n", node)
-		return errCleanUp
-	})
-}
-
 func (r *resumption) continueInstall(ctx context.Context) error {
 	f, request := &r.s.flags, *r.plan.Install
 	request.OutsideWindow = r.changes.OutsideWindow
 	f.nodes, f.until, f.maxFailures = request.Nodes, request.Until, request.MaxFailures
 	f.reinstall = request.Reinstall
-	if !f.dryRun && !f.yes && !r.s.terminal && !r.reinstalls() {
-		say(r.s.errOut, "the stopped installation needs a confirmation, and there is no terminal: run `%s`\n", f.propose("install", "--yes"))
-		return nil
-	}
 	return r.s.install(ctx, request)
-}
-
-// reinstalls reports whether the stopped installation wipes nodes.
-func (r *resumption) reinstalls() bool {
-	return r.before.Has(web.BlockerInstallStopped) && r.plan.Install != nil && r.plan.Install.Reinstall != ""
 }

@@ -55,6 +55,10 @@ func (s *session) abandonUpgrade(ctx context.Context, d client, r web.UpgradeReq
 	if err != nil {
 		return err
 	}
+	return s.tellAbandonedRollout(info)
+}
+
+func (s *session) tellAbandonedRollout(info web.UpgradeInfo) error {
 	var answer any = info.Abandoned
 	if info.Abandoned == nil { // an older daemon only sends the fields that both types have
 		info.Findings = nil

@@ -12,6 +12,7 @@ import (
 // jobRunner admits, starts and stops the jobs of every kind.
 type jobRunner struct {
 	*environment
+	open        *openJobs
 	inventory   *inventorySync
 	leadership  *siteLeadership
 	jobs        *jobTable

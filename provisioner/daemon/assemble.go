@@ -12,27 +12,28 @@ func assembleDaemon(env *environment) *Daemon {
 		requested: map[string]*requestedUpgrade{},
 	}
 	d.history = &jobHistory{environment: env, jobs: d.jobs}
+	d.open = &openJobs{environment: env, inventory: d.inventory, queue: d.queue, history: d.history}
 	d.leases = &leaseKeeper{environment: env, inventory: d.inventory, leadership: d.leadership}
 	d.suspender = &suspender{
 		environment: env, inventory: d.inventory, leadership: d.leadership, jobs: d.jobs, comparisons: d.comparisons,
-		events: d.events, queue: d.queue,
+		events: d.events, queue: d.queue, open: d.open,
 	}
 	d.runner = &jobRunner{
 		environment: env, inventory: d.inventory, leadership: d.leadership, jobs: d.jobs, plans: d.plans,
-		comparisons: d.comparisons, history: d.history, leases: d.leases, suspender: d.suspender,
+		comparisons: d.comparisons, history: d.history, open: d.open, leases: d.leases, suspender: d.suspender,
 	}
 	d.installer = &installer{
 		environment: env, settings: d.settings, inventory: d.inventory, leadership: d.leadership, jobs: d.jobs,
-		plans: d.plans, events: d.events, suspender: d.suspender, runner: d.runner,
+		plans: d.plans, events: d.events, open: d.open, suspender: d.suspender, runner: d.runner,
 	}
 	d.rollouts = &rolloutRunner{
 		environment: env, settings: d.settings, inventory: d.inventory, leadership: d.leadership, jobs: d.jobs,
 		comparisons: d.comparisons, events: d.events, queue: d.queue, suspender: d.suspender, runner: d.runner,
-		cleaning: make(chan struct{}, 1),
+		open: d.open, cleaning: make(chan struct{}, 1),
 	}
 	d.manual = &manualJobs{
 		environment: env, inventory: d.inventory, leadership: d.leadership, jobs: d.jobs, events: d.events,
-		history: d.history, suspender: d.suspender, runner: d.runner,
+		open: d.open, suspender: d.suspender, runner: d.runner, rollouts: d.rollouts,
 	}
 	d.reconciler = &reconciler{
 		environment: env, settings: d.settings, inventory: d.inventory, leadership: d.leadership, jobs: d.jobs,

@@ -24,7 +24,7 @@ func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Conditio
 	case g.Tree != nil:
 		names = g.Tree.Clusters()
 	}
-	records, err := d.registry(d.inventory.newestGeneration()).All()
+	records, err := d.open.withStoppedJobs()
 	if err != nil {
 		return nil, err
 	}

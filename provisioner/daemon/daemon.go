@@ -127,6 +127,7 @@ type Daemon struct {
 	events      *eventLog
 	queue       *rolloutQueue
 	history     *jobHistory
+	open        *openJobs
 	leases      *leaseKeeper
 	suspender   *suspender
 	runner      *jobRunner

@@ -106,6 +106,11 @@ func (g guests) AbandonUpgrade(context.Context, string) (web.UpgradeInfo, error)
 	return web.UpgradeInfo{}, g.busy()
 }
 
+// AbandonJob is refused like the other ways to give a job up.
+func (g guests) AbandonJob(context.Context, string, string) (web.AbandonedJob, error) {
+	return web.AbandonedJob{}, g.busy()
+}
+
 // AbandonKind implements web.KindAbandoner.
 func (g guests) AbandonKind(context.Context, string, string) (web.UpgradeInfo, error) {
 	return web.UpgradeInfo{}, g.busy()

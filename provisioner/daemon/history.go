@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -36,7 +35,7 @@ func (jh *jobHistory) listHistory(cluster string) ([]store.Past, error) {
 	if err != nil || !jh.own {
 		return history, err
 	}
-	return history, jh.markKilledNodeJobs(history)
+	return history, jh.markKilledJobs(history)
 }
 
 // listJobs joins the history with the jobs of this process.
@@ -66,11 +65,10 @@ func (jh *jobHistory) listJobs(cluster string) ([]web.Job, error) {
 
 const processExited = "the process that ran it has exited"
 
-// markKilledNodeJobs shows a removal or a wipe as stopped if nobody works on its cluster. A command that only reads
-// cannot settle the history, and nothing else records that such a job is unfinished.
-func (jh *jobHistory) markKilledNodeJobs(history []store.Past) error {
+// markKilledJobs shows a job as stopped if nobody works on its cluster. A command that only reads cannot settle the history.
+func (jh *jobHistory) markKilledJobs(history []store.Past) error {
 	for i, p := range history {
-		if p.Outcome != store.PastRunning || !rollout.Of(p.Kind).OneNode || jh.jobs.findJob(p.ID) != nil {
+		if p.Outcome != store.PastRunning || jh.jobs.findJob(p.ID) != nil {
 			continue
 		}
 		holders, err := jh.opts.Store.Holders()
@@ -82,6 +80,19 @@ func (jh *jobHistory) markKilledNodeJobs(history []store.Past) error {
 		}
 	}
 	return nil
+}
+
+// settleKilled stores that a job has stopped, if its process could not.
+func (jh *jobHistory) settleKilled(cluster, id string) error {
+	history, err := jh.opts.Store.History(cluster)
+	for _, p := range history {
+		if p.ID == id && p.Outcome == store.PastRunning {
+			p.Outcome = store.PastStopped
+			p.Error = processExited
+			return jh.opts.Store.SavePast(p)
+		}
+	}
+	return err
 }
 
 // settleHistory corrects the history when the daemon begins to lead and has continued the interrupted

@@ -76,6 +76,7 @@ func (jr *jobRunner) start(ctx context.Context, l *leading, j *job) error {
 		j.cancel()
 		return err
 	}
+	errOpen := jr.open.openJob(j)
 	if j.begun != nil {
 		j.begun()
 	}
@@ -87,7 +88,11 @@ func (jr *jobRunner) start(ctx context.Context, l *leading, j *job) error {
 	go func() {
 		defer l.jobs.Done()
 		defer j.cancel()
-		jr.conclude(ctx, j, surviving(func() error { return jr.carryOut(ctx, j) }))
+		err := errOpen
+		if err == nil {
+			err = surviving(func() error { return jr.carryOut(ctx, j) })
+		}
+		jr.conclude(ctx, j, err)
 		if j.concluded != nil {
 			j.concluded()
 		}
@@ -114,6 +119,7 @@ func (jr *jobRunner) conclude(ctx context.Context, j *job, err error) {
 	if interrupted {
 		cause = errors.Join(ctx.Err(), err) // the error of a gRPC call does not wrap that of its context
 	}
+	jr.open.settleJob(j, ending{err: err, interrupted: interrupted})
 	final := true
 	if r, ok := j.op.(resumable); ok {
 		final = r.summarize(&past, interrupted)

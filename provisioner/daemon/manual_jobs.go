@@ -14,7 +14,8 @@ type manualJobs struct {
 	inventory  *inventorySync
 	leadership *siteLeadership
 	jobs       *jobTable
-	history    *jobHistory
+	open       *openJobs
+	rollouts   *rolloutRunner
 	events     *eventLog
 	suspender  *suspender
 	runner     *jobRunner

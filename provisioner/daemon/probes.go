@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -145,11 +146,25 @@ func (pr *prober) working(records []store.Node) (map[string]bool, error) {
 	}
 	for _, r := range records {
 		id := r.Cluster + "/" + r.Name
-		if isUnderWay(r) && (active[r.Run] || claimed[id] || time.Since(r.Since) < interruptedGrace) {
+		if isUnderWay(r) && (active[r.Run] || claimed[id] || pr.mayContinue(r)) {
 			working[id] = true
 		}
 	}
 	return working, nil
+}
+
+// mayContinue reports whether the job of a node has only just lost its process, and was not given up.
+func (pr *prober) mayContinue(r store.Node) bool {
+	if time.Since(r.Since) >= interruptedGrace {
+		return false
+	}
+	var rollout upgrade.Run
+	_, errRollout := pr.opts.Store.UpgradeRun(r.Cluster, &rollout)
+	run, isUnfinished, errRun := pr.opts.Store.UnfinishedRun(r.Cluster, pr.opts.Site)
+	rolloutEnded := rollout.ID != "" && rollout.ID == r.Run && !rollout.Finished.IsZero()
+	installEnded := run.ID != "" && run.ID == r.Run && !isUnfinished
+	hasEnded := rolloutEnded || installEnded
+	return errRollout != nil || errRun != nil || !hasEnded
 }
 
 // isUnderWay reports whether a record is between the first step that may disturb the node and the end of its job.

@@ -2,10 +2,11 @@ package daemon
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -22,7 +23,7 @@ type removalOp struct {
 	removal Removal
 	request web.RemovalRequest
 	past    store.Past
-	machine json.RawMessage
+	target  record.Target
 	plan    cluster.RemovalPlan
 }
 
@@ -30,7 +31,7 @@ var removalJobs = manualJob[web.RemovalRequest, *removalOp, web.RemovalInfo]{(*m
 
 func (mj *manualJobs) newRemoval(ctx context.Context, r web.RemovalRequest, by string) (*removalOp, error) {
 	g := mj.inventory.pinned(ctx)
-	machine, err := mj.identifyTarget(ctx, g, r.Cluster, r.Node)
+	target, err := mj.open.chooseTarget(g, r.Cluster, record.KindRemoval, r.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -38,14 +39,14 @@ func (mj *manualJobs) newRemoval(ctx context.Context, r web.RemovalRequest, by s
 	if err != nil {
 		return nil, err
 	}
-	if err := mj.refuseOtherRemoval(ctx, r); err != nil {
+	if err := mj.open.refuseOtherRemoval(r); err != nil {
 		return nil, err
 	}
 	if f, able := removal.(*cluster.Removal); able && !mj.own {
 		f.Follow(mj.inventory.newestGeneration)
 	}
 	past := store.Past{ID: removal.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareRemoval), Target: r.Node, By: by, Nodes: 1}
-	return &removalOp{manual: mj, removal: removal, request: r, machine: machine, past: past}, nil
+	return &removalOp{manual: mj, removal: removal, request: r, target: target, past: past}, nil
 }
 
 // Plan implements operation.
@@ -60,16 +61,27 @@ func (o *removalOp) Plan(ctx context.Context) (p planned, err error) {
 
 // Run implements operation. The removal plans once more while it holds the cluster's locks (I15).
 func (o *removalOp) Run(ctx context.Context) error {
-	if err := o.storeRequest(); err != nil {
-		return err
-	}
 	err := o.removal.Run(ctx)
+	if err == nil {
+		o.manual.releaseRemovedNode(ctx, o.request.Cluster, o.request.Node)
+	}
 	_, outcome := withOutcome(o.past, err)
 	if halfRemoved := outcome == web.UpgradeFailed && ctx.Err() == nil; halfRemoved || errors.Is(err, upgrade.ErrFailed) {
 		o.manual.suspender.suspendForFailure(planned{past: o.past}, nil)
 	}
 	return err
 }
+
+// describeOrder implements listedOp.
+func (o *removalOp) describeOrder() (record.OpenJob, bool, error) {
+	r := o.request
+	r.Digest = ""
+	r.OutsideWindow = false // it was only allowed for this moment
+	return describeNodeOrder(record.KindRemoval, o.target, r, commandline.OfRemoval(r))
+}
+
+// settleOrders implements listedOp.
+func (o *removalOp) settleOrders(c *record.Cluster, end ending) { closeWhenDone(c, o.past.ID, end) }
 
 // PlanRemoval says what the removal of a node would do.
 func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (answer web.RemovalPlanAnswer, err error) {

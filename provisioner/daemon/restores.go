@@ -2,11 +2,14 @@ package daemon
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/restore"
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -24,6 +27,7 @@ type restoreHost interface {
 type restoreOp struct {
 	manual  *manualJobs
 	by      string
+	request web.RestoreRequest
 	restore *cluster.Restore
 	plan    web.RestorePlan
 }
@@ -38,7 +42,7 @@ func (mj *manualJobs) newRestore(ctx context.Context, r web.RestoreRequest, by s
 	if !mj.own {
 		work.Follow(mj.inventory.newestGeneration)
 	}
-	return &restoreOp{manual: mj, by: by, restore: work}, nil
+	return &restoreOp{manual: mj, by: by, request: r, restore: work}, nil
 }
 
 // Plan implements operation. A plan with a refusal has no digest, so no request can confirm it.
@@ -63,6 +67,25 @@ func (o *restoreOp) Run(ctx context.Context) error {
 	o.restore.SuspendWith(o.suspend)
 	return o.restore.Execute(ctx)
 }
+
+// describeOrder implements listedOp.
+func (o *restoreOp) describeOrder() (record.OpenJob, bool, error) {
+	r := o.request
+	r.Identities = "" // I9
+	r.Digest = ""
+	r.Snapshot = o.plan.Snapshot.Location // a newer backup may arrive
+	text, err := json.Marshal(r)
+	return record.OpenJob{Kind: record.KindRestore, Request: text, Command: commandline.OfRestore(r)}, true, err
+}
+
+// settleOrders implements listedOp. A restore that has been refused before its first wipe leaves nothing to continue.
+func (o *restoreOp) settleOrders(c *record.Cluster, end ending) {
+	if c.Restore == nil && !end.interrupted {
+		c.CloseJobs(isRestore)
+	}
+}
+
+func isRestore(j record.OpenJob) bool { return j.Kind == record.KindRestore }
 
 func (o *restoreOp) interruptAutomatic(ctx context.Context) (err error) {
 	for _, other := range o.manual.jobs.activeJobs(o.plan.Cluster) {
@@ -132,6 +155,11 @@ func (d *Daemon) AbandonRestore(ctx context.Context, name string) (info web.Rest
 		info, err = d.manual.abandonRestore(ctx, name)
 		return err
 	})
+	if errors.Is(err, web.ErrNotFound) {
+		if unbegun, errClose := d.closeUnbegun(ctx, name, isRestore); unbegun.Run != "" || errClose != nil {
+			return web.RestoreInfo{ID: unbegun.Run, Cluster: name}, errClose
+		}
+	}
 	return info, err
 }
 

@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -12,10 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/machines"
-	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -39,38 +35,116 @@ func (o *rolloutOp) noteStart() error {
 }
 
 // PlanResume implements web.Resumer.
-func (d *Daemon) PlanResume(ctx context.Context, cluster string) (plan web.Resumption, err error) {
+func (d *Daemon) PlanResume(_ context.Context, cluster string) (plan web.Resumption, err error) {
 	g := d.inventory.newestGeneration()
 	defer g.Pin()()
-	plan, errJob := d.manual.findNodeJob(ctx, cluster)
-	run, errRun := lastRun(d.opts.Store, cluster)
-	if err := errors.Join(errJob, errRun); err != nil {
+	c, run, err := d.readStoppedJobs(cluster)
+	if err != nil {
 		return plan, err
 	}
-	awaitsReboot := run.unfinished() && run.Software == upgrade.SoftwareReboot // a wipe is refused until its reboot has ended
-	if plan.Removal != nil || plan.Wipe != nil && !awaitsReboot {
+	plan.Continues = d.rollouts.ownsRun(run)
+	for _, entry := range c.Open {
+		plan.Open = append(plan.Open, showOpenJob(entry))
+	}
+	next, found := chooseNextJob(c.Open, run)
+	switch {
+	case len(nodesIn(g, cluster)) == 0:
+		return plan, nil
+	case found:
+		err = planOrder(&plan, cluster, next, c)
+		return plan, err
+	case plan.Continues, c.Restore != nil:
 		return plan, nil
 	}
-	return d.planContinuation(ctx, g, cluster)
+	err = d.planContinuation(&plan, g, c, run)
+	return plan, err
 }
 
-// planContinuation says how the installation and the rollout of a cluster go on.
-func (d *Daemon) planContinuation(ctx context.Context, g source.Generation, cluster string) (plan web.Resumption, err error) {
-	run, err := lastRun(d.opts.Store, cluster)
-	if plan.Continues = d.rollouts.ownsRun(run); err != nil || len(nodesIn(g, cluster)) == 0 || plan.Continues {
-		return plan, err
+// readStoppedJobs returns the record of a cluster with every open job that no process works on, and its newest rollout.
+func (d *Daemon) readStoppedJobs(cluster string) (c record.Cluster, run storedRun, err error) {
+	if c, err = d.registry(d.inventory.newestGeneration()).Find(cluster); err != nil {
+		return c, run, err
 	}
-	if plan.Install, err = d.installer.stoppedInstall(g, cluster); err != nil {
-		return plan, err
+	stopped, err := d.open.listStopped(cluster, c)
+	if err != nil {
+		return c, run, err
 	}
-	c, err := d.registry(g).Find(cluster)
-	if err != nil || c.Restore != nil {
-		return plan, err
+	run, err = lastRun(d.opts.Store, cluster)
+	c.Open = d.addEngineJobs(stopped, c, run)
+	return c, run, err
+}
+
+// addEngineJobs adds the stopped rollout and the restore that are not listed, because the daemon or an earlier release has begun them.
+func (d *Daemon) addEngineJobs(stopped []record.OpenJob, c record.Cluster, run storedRun) []record.OpenJob {
+	isListed := func(id string) bool {
+		return slices.ContainsFunc(stopped, func(j record.OpenJob) bool { return j.Run == id })
 	}
-	started, request := record.StartedRollout{}, web.UpgradeRequest{}
-	if c.Started != nil {
-		if started, err = *c.Started, json.Unmarshal(c.Started.Request, &request); err != nil {
-			return plan, err
+	if run.unfinished() && !isListed(run.ID) && !d.rollouts.ownsRun(run) {
+		stopped = slices.Insert(stopped, 0, record.OpenJob{Run: run.ID, Kind: rollout.Of(run.Software).Name})
+	}
+	if c.Restore != nil && !isListed(c.Restore.Run) && !hasActive[*restoreOp](d.jobs, run.Cluster) {
+		stopped = append(stopped, record.OpenJob{Run: c.Restore.Run, Kind: record.KindRestore})
+	}
+	for i, j := range stopped {
+		if j.Run == run.ID && j.IsRollout() { // it blocks all other rollouts, so nobody has forgotten it
+			stopped[i].Overtaken = false
+		}
+	}
+	return stopped
+}
+
+func showOpenJob(j record.OpenJob) web.OpenJob {
+	return web.OpenJob{ID: j.Run, Kind: j.Kind, Nodes: j.Nodes, Wipes: len(j.Targets) > 0, Command: j.Command, Overtaken: j.Overtaken}
+}
+
+// chooseNextJob returns the newest order, unless that is overtaken. It leaves the rollout that has begun to planContinuation,
+// which also finishes the reboot of a wipe.
+func chooseNextJob(stopped []record.OpenJob, run storedRun) (next record.OpenJob, found bool) {
+	for _, j := range slices.Backward(stopped) {
+		hasBegun := j.Run == run.ID && run.unfinished()
+		if !j.Overtaken && !hasBegun {
+			return j, true
+		}
+	}
+	return next, false
+}
+
+// planOrder puts the request of an open job into the field of its kind.
+func planOrder(plan *web.Resumption, cluster string, j record.OpenJob, c record.Cluster) (err error) {
+	plan.Job = j.Run
+	switch j.Kind {
+	case record.KindInstall:
+		err = json.Unmarshal(j.Request, &plan.Install)
+	case record.KindRemoval:
+		plan.Removal = &web.RemovalRequest{}
+		err = json.Unmarshal(j.Request, plan.Removal)
+		plan.Removal.Cluster = cluster
+	case record.KindWipe:
+		plan.Wipe = &web.WipeRequest{}
+		err = json.Unmarshal(j.Request, plan.Wipe)
+		plan.Wipe.Cluster = cluster
+	case record.KindRestore:
+		plan.Restore = &web.RestoreRequest{}
+		if c.Restore == nil { // otherwise that has its snapshot and its flags
+			err = json.Unmarshal(j.Request, plan.Restore)
+		}
+		plan.Restore.Cluster = cluster
+	default:
+		plan.Rollout = &web.UpgradeRequest{}
+		err = json.Unmarshal(j.Request, plan.Rollout)
+		plan.Rollout.Cluster = cluster
+	}
+	return err
+}
+
+// planContinuation says how the newest rollout that has reached a node goes on.
+func (d *Daemon) planContinuation(plan *web.Resumption, g source.Generation, c record.Cluster, run storedRun) error {
+	cluster := run.Cluster
+	var request web.UpgradeRequest
+	isStored := c.Started != nil && c.Started.Run == run.ID
+	if isStored {
+		if err := json.Unmarshal(c.Started.Request, &request); err != nil {
+			return err
 		}
 	}
 	request.Cluster, request.OutsideWindow, request.Continue = cluster, false, false
@@ -79,82 +153,36 @@ func (d *Daemon) planContinuation(ctx context.Context, g source.Generation, clus
 	case withdrawn && !run.Withdrawn:
 		plan.Withdrawn = true
 	case run.unfinished():
-		plan.Rollout = new(continuationOf(run, request, started.Run == run.ID))
-		return plan, checkStoredSelection(g.Tree, *plan.Rollout)
-	case !withdrawn && slices.ContainsFunc(run.records, func(n upgrade.Record) bool { return n.Verdict == upgrade.VerdictUndone }):
-		if started.Run != run.ID {
-			request = web.UpgradeRequest{Cluster: cluster, Config: true}
+		plan.Job = run.ID
+		plan.Rollout = new(continuationOf(run, request, isStored))
+		excluded, err := d.open.findPresentNames(g, cluster, plan.Rollout.Exclude)
+		if err != nil {
+			return err
 		}
-		request.Retry, plan.Rollout = true, &request
+		plan.Rollout.Exclude = wording.FoldNames(excluded)
+		return checkStoredSelection(g.Tree, *plan.Rollout)
+	case !withdrawn && slices.ContainsFunc(run.records, func(n upgrade.Record) bool { return n.Verdict == upgrade.VerdictUndone }):
+		if !isStored {
+			request.Config = true
+		}
+		request.Retry = true
+		plan.Rollout = &request
 	case d.comparisons.isBlockedBy(cluster, upgrade.CodeConfigUndone): // another rollout has replaced the records
 		plan.Rollout = &web.UpgradeRequest{Cluster: cluster, Config: true, Retry: true}
-	case started.Run != run.ID && !started.Automatic && d.wasStoppedEarly(ctx, cluster, started.Run):
-		plan.Rollout = &request
-	}
-	return plan, nil
-}
-
-// checkStoredSelection explains a node name that the operator has not typed now, so that it is not reported as a typo.
-func checkStoredSelection(tree *inventory.Tree, r web.UpgradeRequest) error {
-	for _, hostlist := range []string{r.Nodes, r.Exclude} {
-		if hostlist == "" {
-			continue
-		}
-		if _, err := tree.Select(inventory.Selection{Nodes: []string{hostlist}}); err != nil {
-			missing := fmt.Errorf("the unfinished rollout of %s names %s, and a file of that list was renamed or deleted", r.Cluster, hostlist)
-			return web.Invalid(missing, rollout.RestoreNamesHint(r.Cluster))
-		}
 	}
 	return nil
 }
 
-// stoppedInstall returns the request for those nodes of a stopped installation that the inventory still has, or nil.
-func (in *installer) stoppedInstall(g source.Generation, cluster string) (*web.RunRequest, error) {
-	runs, err := in.opts.Store.Runs()
-	i := slices.IndexFunc(runs, func(r store.Run) bool { return r.Cluster == cluster && r.Stopped && r.Site == in.opts.Site })
-	if err != nil || i < 0 {
-		return nil, err
-	}
-	known, err := machines.Load(in.opts.Store)
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, n := range known.Named(g.Tree.Nodes, cluster, runs[i].Nodes) {
-		names = append(names, n.Name)
-	}
-	if slices.Sort(names); len(names) == 0 {
-		return nil, nil
-	}
-	request := &web.RunRequest{Until: runs[i].Until, MaxFailures: runs[i].MaxFailures}
-	c, err := in.registry(g).Find(cluster)
-	if err == nil && c.Job != nil && c.Job.Run == runs[i].ID {
-		err = json.Unmarshal(c.Job.Request, request)
-	}
-	request.Cluster, request.Nodes = cluster, wording.FoldNames(names)
-	request.Selector, request.Exclude = "", "" // the names are their result
-	if request.Reinstall != "" {
-		request.Reinstall = wording.FoldNames(findApprovedReinstalls(runs[i], known, nodesIn(g, cluster)))
-	}
-	if request.Reinstall == "" {
-		request.WipeDataDisks = "" // it is invalid alone
-	}
-	return request, err
-}
-
-// findApprovedReinstalls returns the present names of the machines that a run may wipe. The names in its request may
-// belong to other machines by now (I11).
-func findApprovedReinstalls(run store.Run, known *machines.Known, nodes []inventory.Node) (names []string) {
-	if run.Approved == nil {
+// checkStoredSelection explains a node name that the operator has not typed now, so that it is not reported as a typo.
+func checkStoredSelection(tree *inventory.Tree, r web.UpgradeRequest) error {
+	if r.Nodes == "" {
 		return nil
 	}
-	for _, n := range nodes {
-		entry, _ := run.Approved.Find(n.Name, known.Find(n, identity.Facts{}).ID)
-		if slices.Contains(entry.Changes, approval.Reinstall) {
-			names = append(names, n.Name)
-		}
+	if _, err := tree.Select(inventory.Selection{Nodes: []string{r.Nodes}}); err != nil {
+		missing := fmt.Errorf("the unfinished rollout of %s names %s, and a file of that list was renamed or deleted", r.Cluster, r.Nodes)
+		return web.Invalid(missing, rollout.RestoreNamesHint(r.Cluster))
 	}
-	return names
+	return nil
 }
 
 // continuationOf returns the request that continues a rollout. Earlier releases did not store the one that began it.
@@ -166,12 +194,6 @@ func continuationOf(run storedRun, request web.UpgradeRequest, stored bool) web.
 	}
 	request.Continue, request.To, request.ToKubernetes = true, "", "" // the stored rollout has its target
 	return request
-}
-
-// wasStoppedEarly reports whether the newest job is a rollout that was stopped before its first node, and is still suspended.
-func (d *Daemon) wasStoppedEarly(ctx context.Context, cluster, id string) bool {
-	history, err := d.history.listHistory(cluster)
-	return err == nil && len(history) > 0 && history[0].ID == id && history[0].Outcome == store.PastStopped && d.suspender.refuseSuspended(cluster) != nil
 }
 
 // wasApproved reports whether the cluster's last rollout is incomplete, its request is known, and its approval has every

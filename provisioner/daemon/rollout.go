@@ -4,10 +4,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/jobs/commandline"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -18,6 +22,7 @@ import (
 // rolloutRunner plans and describes rollouts, and cleans up after them.
 type rolloutRunner struct {
 	*environment
+	open        *openJobs
 	settings    *liveSettings
 	inventory   *inventorySync
 	leadership  *siteLeadership
@@ -124,6 +129,24 @@ func (o *rolloutOp) recordStop() error { return o.rollouts.queue.dropRequested(o
 func (o *rolloutOp) summarize(past *store.Past, _ bool) bool {
 	o.stored.orPlanned(o.plan).summarize(past)
 	return true
+}
+
+// describeOrder implements listedOp.
+func (o *rolloutOp) describeOrder() (record.OpenJob, bool, error) {
+	kind := rollout.Of(o.plan.Software)
+	request := o.request
+	request.OutsideWindow = false // it was only allowed for this moment
+	text, err := json.Marshal(request)
+	return record.OpenJob{Kind: kind.Name, Request: text, Command: commandline.OfRollout(kind, request)}, !o.automatic, err
+}
+
+// settleOrders implements listedOp. A rollout that has been refused before its first node leaves nothing to continue.
+func (o *rolloutOp) settleOrders(c *record.Cluster, end ending) {
+	id := o.upgrade.RunID()
+	if end.rollout.ID == id || end.interrupted || errors.Is(end.err, upgrade.ErrClosed) {
+		return
+	}
+	c.CloseJobs(func(j record.OpenJob) bool { return j.Run == id && j.IsRollout() })
 }
 
 // follower is an Upgrade that can ask the newest inventory before each node.

@@ -16,6 +16,7 @@ import (
 // installer plans and starts installations: those that people order, those that a commit calls for, and interrupted ones.
 type installer struct {
 	*environment
+	open       *openJobs
 	settings   *liveSettings
 	inventory  *inventorySync
 	leadership *siteLeadership
@@ -83,9 +84,6 @@ func (o *installOp) Run(ctx context.Context) error {
 }
 
 func (o *installOp) execute(ctx context.Context) (err error) {
-	if err := o.storeRequest(); err != nil {
-		return err
-	}
 	o.installer.events.pace.Forget(o.plan.Cluster) // an interruption is no part of the time that a machine needs
 	if err := o.installer.host.Prepare(ctx, o.plan); err != nil {
 		return err

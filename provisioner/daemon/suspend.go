@@ -18,6 +18,7 @@ import (
 // suspender begins and ends the suspensions of clusters (I19). They are only in the state, which other controllers share.
 type suspender struct {
 	*environment
+	open        *openJobs
 	inventory   *inventorySync
 	leadership  *siteLeadership
 	jobs        *jobTable
@@ -60,6 +61,9 @@ func shownSuspension(s store.Suspension, cluster string) web.Suspension {
 func (d *Daemon) Suspend(ctx context.Context, cluster, reason string) (web.Suspension, error) {
 	if g := d.inventory.newestGeneration(); len(nodesIn(g, cluster)) == 0 {
 		return web.Suspension{}, refuseCluster(cluster)
+	}
+	if err := d.open.overtakeJobs(cluster); err != nil {
+		return web.Suspension{}, err
 	}
 	s, err := d.suspender.suspend(store.Suspension{Cluster: cluster, Cause: store.SuspendedByRequest, Reason: reason, By: web.Caller(ctx)}, stopped{})
 	return shownSuspension(s, cluster), err
@@ -122,14 +126,13 @@ func (su *suspender) interruptAutomatic(cluster string) {
 	}
 }
 
-// Resume implements web.Suspender. It fetches first, because the stopped change may have been reverted since the last poll. It
-// gives up an unfinished removal or wipe.
+// Resume implements web.Suspender. It fetches first, because the stopped change may have been reverted since the last poll.
 func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, error) {
 	if err := d.inventory.fetch(ctx); err != nil {
 		return nil, err
 	}
 	g := d.inventory.newestGeneration()
-	if err := errors.Join(d.suspender.forgetDeclined(cluster), d.manual.forgetNodeJob(ctx, cluster)); err != nil {
+	if err := d.suspender.forgetDeclined(cluster); err != nil {
 		return nil, err
 	}
 	var ended []web.Suspension
@@ -218,6 +221,7 @@ func (su *suspender) settleSuspensions(g source.Generation, cluster string) erro
 		case s.Cluster == "":
 			err = errors.Join(err, su.expandSuspension(found, s, ""))
 		case changed:
+			err = errors.Join(err, su.closeWithdrawn(cluster, s.Kind))
 			done, errEnd := su.endSuspension(found, s, cluster)
 			if err = errors.Join(err, errEnd); done {
 				su.events.announce(cluster, "", lifecycle.Pending, "the inventory no longer asks for the stopped change, which lifted this suspension: "+shownSuspension(s, cluster).Text(), su.refuseSuspended(cluster))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -158,4 +159,11 @@ func (su *suspender) forgetDeclined(cluster string) error {
 		}
 	}
 	return err
+}
+
+// closeWithdrawn closes the rollouts of a kind that have not reached a node. The cleanup ends one that has.
+func (su *suspender) closeWithdrawn(cluster, kind string) error {
+	return su.open.updateList(cluster, func(c *record.Cluster, begun upgrade.Run) {
+		c.CloseJobs(func(j record.OpenJob) bool { return j.Kind == kind && j.Run != begun.ID })
+	})
 }

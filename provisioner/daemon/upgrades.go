@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -117,7 +118,7 @@ func (d *Daemon) StopUpgrade(ctx context.Context, cluster string) error {
 		return d.runner.stop(ctx, j.job)
 	}
 	what, _, err := d.rollouts.unfinishedRollout(cluster)
-	if err := errors.Join(err, d.queue.dropRequested(cluster), d.suspender.suspendFor(ctx, store.SuspendedByStop, cluster, what)); err != nil || waiting {
+	if err := errors.Join(err, d.open.overtakeJobs(cluster), d.queue.dropRequested(cluster), d.suspender.suspendFor(ctx, store.SuspendedByStop, cluster, what)); err != nil || waiting {
 		return err
 	}
 	return web.NotFound("no rollout of %s is active", cluster)
@@ -162,8 +163,14 @@ func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.Upgrad
 	}
 	result, err := u.Abandon(ctx)
 	if errors.Is(err, upgrade.ErrNothingToContinue) {
+		if unbegun, err := d.closeUnbegun(ctx, cluster, record.OpenJob.IsRollout); unbegun.Run != "" || err != nil {
+			return web.UpgradeInfo{ID: unbegun.Run, Cluster: cluster, Software: rollout.Of(unbegun.Kind).Stored}, err
+		}
 		return web.UpgradeInfo{}, web.NotFound("%v", err)
 	} else if err != nil {
+		return web.UpgradeInfo{}, err
+	}
+	if err := d.open.storeProgress(cluster); err != nil {
 		return web.UpgradeInfo{}, err
 	}
 	return d.abandoned(ctx, result)

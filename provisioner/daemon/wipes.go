@@ -2,9 +2,11 @@ package daemon
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/jobs/commandline"
+	"github.com/talos-provision/provision/internal/jobs/diskwipe"
 	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -24,7 +26,7 @@ type wipeOp struct {
 	wipe    *cluster.Wipe
 	request web.WipeRequest
 	past    store.Past
-	machine json.RawMessage
+	target  record.Target
 	plan    web.WipePlan
 }
 
@@ -32,7 +34,7 @@ var wipeJobs = manualJob[web.WipeRequest, *wipeOp, web.WipeInfo]{(*manualJobs).n
 
 func (mj *manualJobs) newWipe(ctx context.Context, r web.WipeRequest, by string) (*wipeOp, error) {
 	g := mj.inventory.pinned(ctx)
-	machine, err := mj.identifyTarget(ctx, g, r.Cluster, r.Node)
+	target, err := mj.open.chooseTarget(g, r.Cluster, record.KindWipe, r.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +45,7 @@ func (mj *manualJobs) newWipe(ctx context.Context, r web.WipeRequest, by string)
 	if !mj.own {
 		wipe.Follow(mj.inventory.newestGeneration)
 	}
-	return &wipeOp{manual: mj, wipe: wipe, request: r, machine: machine, past: store.Past{ID: wipe.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareWipe), Target: r.Node, By: by, Nodes: 1}}, nil
+	return &wipeOp{manual: mj, wipe: wipe, request: r, target: target, past: store.Past{ID: wipe.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareWipe), Target: r.Node, By: by, Nodes: 1}}, nil
 }
 
 // Plan implements operation.
@@ -54,15 +56,24 @@ func (o *wipeOp) Plan(ctx context.Context) (p planned, err error) {
 
 // Run implements operation.
 func (o *wipeOp) Run(ctx context.Context) error {
-	if err := o.storeRequest(); err != nil {
-		return err
-	}
 	err := o.wipe.Run(ctx)
 	if errors.Is(err, upgrade.ErrFailed) {
 		o.manual.suspender.suspendForFailure(planned{past: o.past}, nil)
 	}
 	return err
 }
+
+// describeOrder implements listedOp.
+func (o *wipeOp) describeOrder() (record.OpenJob, bool, error) {
+	r := o.request
+	r.Digest = ""
+	r.OutsideWindow = false // it was only allowed for this moment
+	r.Disks = diskwipe.StableNames(o.plan.Disks)
+	return describeNodeOrder(record.KindWipe, o.target, r, commandline.OfWipe(r))
+}
+
+// settleOrders implements listedOp.
+func (o *wipeOp) settleOrders(c *record.Cluster, end ending) { closeWhenDone(c, o.past.ID, end) }
 
 // PlanWipe implements web.Wiper.
 func (d *Daemon) PlanWipe(ctx context.Context, r web.WipeRequest) (web.WipePlan, error) {

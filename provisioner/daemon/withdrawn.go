@@ -170,7 +170,7 @@ func (ro *rolloutRunner) withdraw(ctx context.Context, g source.Generation, u wi
 		ro.events.announce(run.Cluster, run.ID, lifecycle.Pending, "the "+title+" has ended, because the inventory no longer asks for it", nil)
 	}
 	ro.queue.retryUpgrades()
-	return title, nil
+	return title, ro.open.storeProgress(run.Cluster)
 }
 
 // noteRevert stores which nodes a withdrawn Talos upgrade has begun with, because the next rollout replaces its records.

@@ -12,6 +12,8 @@ import (
 
 	"go.etcd.io/bbolt"
 	bbolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/talos-provision/provision/internal/util/failpoint"
 )
 
 // IsReadOnly reports whether a write has failed because there is no state, or it was opened to be read only.
@@ -144,10 +146,12 @@ func (b *boltDB) view(work func(reader) error) error {
 }
 
 func (b *boltDB) update(work func(writer) error) error {
+	defer failpoint.AfterStateWrite()
 	return guard(func() error { return b.db.Update(b.with(work)) })
 }
 
 func (b *boltDB) batch(work func(writer) error) error {
+	defer failpoint.AfterStateWrite()
 	return guard(func() error { return b.db.Batch(b.with(work)) })
 }
 

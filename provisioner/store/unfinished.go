@@ -139,8 +139,13 @@ func rewrite[T any](bucket *bbolt.Bucket, change func(*T) bool) error {
 // revokeOrders keeps every fact of a cluster, but not what would let a job go on as if no time had passed (I15). The rollouts
 // stay unfinished, and a restore needs its flag again if etcd has a quorum by now.
 func revokeOrders(c *record.Cluster) bool {
-	if c.Requested, c.Started, c.Revert = nil, nil, nil; c.Restore != nil {
+	c.Requested, c.Started, c.Revert = nil, nil, nil
+	if c.Restore != nil {
 		c.Restore.Approved.Accepted = nil
+	}
+	c.CloseJobs(record.OpenJob.IsRollout)
+	for i := range c.Open { // they may have ended since the backup
+		c.Open[i].Overtaken = true
 	}
 	return true
 }

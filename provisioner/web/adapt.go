@@ -30,6 +30,7 @@ type controller struct {
 	commitPlanner
 	comparisonKeeper
 	inventoryFetcher
+	jobAbandoner
 	machineKeeper
 	outletKeeper
 	restoreKeeper
@@ -55,6 +56,7 @@ func adaptController(c Controller) controller {
 		commitPlanner:       adapt.Or[commitPlanner](c, absent{}),
 		comparisonKeeper:    adapt.Or[comparisonKeeper](c, absent{}),
 		inventoryFetcher:    adapt.Or[inventoryFetcher](c, absent{}),
+		jobAbandoner:        adapt.Or[jobAbandoner](c, absent{}),
 		machineKeeper:       adapt.Or[machineKeeper](c, absent{}),
 		outletKeeper:        adapt.Or[outletKeeper](c, absent{}),
 		restoreKeeper:       adapt.Or[restoreKeeper](c, absent{}),
@@ -116,6 +118,9 @@ func (absent) Suspend(context.Context, string, string) (Suspension, error) {
 }
 func (absent) CleanUp(context.Context, string) (Cleanup, error) {
 	return Cleanup{}, NotFound("this daemon cannot clean up after rollouts")
+}
+func (absent) AbandonJob(context.Context, string, string) (AbandonedJob, error) {
+	return AbandonedJob{}, NotFound("this daemon keeps no list of open jobs")
 }
 func (absent) AbandonKind(context.Context, string, string) (UpgradeInfo, error) {
 	return UpgradeInfo{}, NotFound("this daemon cannot abandon a rollout by its kind")

@@ -156,6 +156,7 @@ var bodies = map[string]struct{ request, answer any }{
 	"POST /api/v1/logins":                         {web.LoginRequest{}, web.LoginLink{}},
 	"GET /api/v1/conditions":                      {nil, []web.Condition{}},
 	"GET /api/v1/clusters/{cluster}/resumption":   {nil, web.Resumption{}},
+	"POST /api/v1/clusters/{cluster}/abandon":     {web.AbandonRequest{}, web.AbandonedJob{}},
 	"POST /api/v1/clusters/{cluster}/cleanup":     {nil, web.Cleanup{}},
 	"GET /api/v1/suspensions":                     {nil, []web.Suspension{}},
 	"POST /api/v1/clusters/{cluster}/suspend":     {web.SuspendRequest{}, web.Suspension{}},

@@ -2,22 +2,66 @@ package web
 
 import (
 	"context"
+	"errors"
 	"net/url"
 )
 
 // Resumption is what `provision resume` does besides lifting the suspensions of a cluster.
 type Resumption struct {
+	// Open has every job that has stopped or failed, and has not been given up. Job is the ID of the one that is continued, whose
+	// request is in the field of its kind.
+	Open []OpenJob `json:"open,omitempty"`
+	Job  string    `json:"job,omitempty"`
 	// Rollout continues the one that has stopped or failed. It is nil if there is none, or if the daemon continues it by itself.
 	Rollout *UpgradeRequest `json:"rollout,omitempty"`
 	// Continues means that the daemon continues an unfinished rollout by itself.
 	Continues bool `json:"continues,omitempty"`
-	// Install is the request of the installation that was stopped, or nil.
+	// Install is the request for the nodes that an installation has left, or nil.
 	Install *RunRequest `json:"install,omitempty"`
-	// Removal and Wipe are the request of the newest job if it is unfinished and of that kind, or nil.
+	// Removal, Wipe and Restore are nil unless the job has that kind.
+	Restore *RestoreRequest `json:"restore,omitempty"`
 	Removal *RemovalRequest `json:"removal,omitempty"`
 	Wipe    *WipeRequest    `json:"wipe,omitempty"`
 	// Withdrawn means that the inventory no longer asks for that rollout, so that a cleanup ends it.
 	Withdrawn bool `json:"withdrawn,omitempty"`
+}
+
+// OpenJob is a job that was confirmed, and is not done, given up or withdrawn.
+type OpenJob struct {
+	ID string `json:"run"`
+	// Kind is install, talos, kubernetes, config, reboot, defrag, removal, wipe or restore.
+	Kind string `json:"kind"`
+	// Nodes is a hostlist. It is empty for a rollout and a restore.
+	Nodes string `json:"nodes,omitempty"`
+	// Wipes is true for a reinstallation, a removal and a wipe.
+	Wipes bool `json:"wipes,omitempty"`
+	// Command repeats it. Only that continues a job that another one or a suspension has overtaken.
+	Command   string `json:"command,omitempty"`
+	Overtaken bool   `json:"overtaken,omitempty"`
+}
+
+// AbandonRequest names the open job to give up.
+type AbandonRequest struct {
+	Job string `json:"job"` // required
+}
+
+func (r AbandonRequest) check() error {
+	if r.Job == "" {
+		return Invalid(errors.New("the request names no job"), "send one of the open jobs of the cluster's resumption")
+	}
+	return nil
+}
+
+// AbandonedJob is a job that was given up. A rollout or a restore that had begun says in which state that leaves the nodes.
+type AbandonedJob struct {
+	OpenJob
+	Rollout *UpgradeInfo `json:"rollout,omitempty"`
+	Restore *RestoreInfo `json:"restore,omitempty"`
+}
+
+// jobAbandoner is a Controller that can give up an open job.
+type jobAbandoner interface {
+	AbandonJob(ctx context.Context, cluster, id string) (AbandonedJob, error)
 }
 
 // Cleanup is the result of cleaning up after the jobs of a cluster.
@@ -45,4 +89,13 @@ func (c *Client) PlanResume(ctx context.Context, cluster string) (Resumption, er
 // CleanUp implements Resumer.
 func (c *Client) CleanUp(ctx context.Context, cluster string) (Cleanup, error) {
 	return post[Cleanup](ctx, c, planTimeout, "/clusters/"+url.PathEscape(cluster)+"/cleanup", nil)
+}
+
+// AbandonJob gives up an open job that is not running. It touches no machine.
+func (c *Client) AbandonJob(ctx context.Context, cluster, id string) (AbandonedJob, error) {
+	return post[AbandonedJob](ctx, c, planTimeout, "/clusters/"+url.PathEscape(cluster)+"/abandon", AbandonRequest{Job: id})
+}
+
+func (s *Server) abandonJob(c *call, r AbandonRequest) (AbandonedJob, error) {
+	return s.control.AbandonJob(c.Context(), c.PathValue("cluster"), r.Job)
 }

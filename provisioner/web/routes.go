@@ -244,7 +244,10 @@ func suspensionRoutes() []route {
 		id: "resume", summary: "Lift all suspensions of a cluster.", result: "The lifted suspensions.",
 	}, {
 		method: "GET", path: Prefix + "/clusters/{cluster}/resumption", role: roleRead, handler: onCluster(controller.PlanResume),
-		id: "resumption", summary: "How a stopped or failed rollout goes on. Lifting the suspensions alone does not continue it.", result: "The request that continues it, if any.",
+		id: "resumption", summary: "The open jobs of a cluster, and how one of them goes on. Lifting the suspensions neither continues nor ends a job.", result: "The jobs, and the request that continues one.",
+	}, {
+		method: "POST", path: Prefix + "/clusters/{cluster}/abandon", role: roleAdmin, slow: true, handler: accepts((*Server).abandonJob),
+		id: "abandonJob", summary: "Give up an open job of any kind. No machine is touched, and finished steps are not undone.", result: "The job.",
 	}, {
 		method: "POST", path: Prefix + "/clusters/{cluster}/cleanup", role: roleAdmin, slow: true, handler: onCluster(controller.CleanUp),
 		id: "cleanup", summary: "End a rollout that the inventory no longer asks for, and uncordon the healthy nodes that provision has cordoned.", result: "What was done.",

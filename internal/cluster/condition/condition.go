@@ -28,7 +28,7 @@ type Facts struct {
 	Backup web.BackupStatus
 	// Rotation is nil unless a rollout has begun a rotation of secrets that is not finished.
 	Rotation *record.Rotation
-	// Record has the requests of the newest jobs.
+	// Record has only those of its open jobs that no process works on.
 	Record record.Cluster
 }
 
@@ -41,15 +41,19 @@ var kinds = []struct {
 	{web.BlockerRejected, web.ConditionBlocked, rejectedInventory}, // it refuses the commands of the others
 	{web.BlockerRestore, web.ConditionBlocked, unfinishedRestore},
 	{web.BlockerStaleEtcd, web.ConditionBlocked, staleMembers},
-	{web.BlockerRemoval, web.ConditionSuspended, unfinishedRemoval},
-	{web.BlockerRolloutStopped, web.ConditionSuspended, unfinishedWipe},
+	{web.BlockerRemoval, web.ConditionSuspended, findUrgent(record.KindRemoval)},
+	{web.BlockerRolloutStopped, web.ConditionSuspended, findUrgent(record.KindWipe)},
 	{web.BlockerRolloutFailed, web.ConditionSuspended, failedRollout},
 	{web.BlockerRolloutStopped, web.ConditionSuspended, stoppedRollout},
-	{web.BlockerInstallStopped, web.ConditionSuspended, stoppedInstall},
+	{web.BlockerInstallStopped, web.ConditionSuspended, findUrgent(record.KindInstall)},
+	{web.BlockerRolloutStopped, web.ConditionSuspended, unbegunRollouts},
 	{web.BlockerSuspended, web.ConditionSuspended, suspensions},
 	{web.BlockerUnhealthy, web.ConditionUnhealthy, unhealthy},
 	{web.BlockerRotation, web.ConditionDegraded, unfinishedRotation},
 	{web.BlockerRolloutBlocked, web.ConditionBlocked, blockedRollouts},
+	{web.BlockerRemoval, web.ConditionDegraded, findWaiting(record.KindRemoval)},
+	{web.BlockerRolloutStopped, web.ConditionDegraded, findWaiting(record.KindWipe)},
+	{web.BlockerInstallStopped, web.ConditionDegraded, findWaiting(record.KindInstall)},
 	{web.BlockerCordoned, web.ConditionDegraded, cordons},
 	{web.BlockerBackup, web.ConditionDegraded, failingBackup},
 	{web.BlockerSettings, web.ConditionDegraded, outdatedSettings},

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/wording"
@@ -37,20 +37,15 @@ func unfinishedRestore(f Facts) (found []web.Blocker) {
 	for _, r := range f.Restores.Unfinished {
 		if r.Cluster == f.Cluster && !r.Active {
 			found = append(found, web.Blocker{
-				Message: "the etcd restore " + r.ID + " is unfinished, and blocks rollouts and backups", Run: r.ID, Since: f.endOf(r.ID),
+				Message: "the etcd restore " + r.ID + " is unfinished, and blocks rollouts and backups", Run: r.ID, Since: f.findJob(r.ID).Finished,
 				Hint: "add --identity FILE, unless the key of sops decrypts the snapshot", Command: wording.Command("provision", "cluster", "restore", f.Cluster),
 			})
 		}
 	}
-	return found
-}
-
-// endOf returns when a job has stopped, or the zero time.
-func (f Facts) endOf(id string) time.Time {
-	if i := slices.IndexFunc(f.Jobs, func(j web.Job) bool { return j.ID == id }); i >= 0 {
-		return f.Jobs[i].Finished
+	if len(found) > 0 {
+		return found
 	}
-	return time.Time{}
+	return f.describeOpenJobs(func(j record.OpenJob) bool { return j.Kind == record.KindRestore })
 }
 
 func staleMembers(f Facts) (found []web.Blocker) {
@@ -63,25 +58,6 @@ func staleMembers(f Facts) (found []web.Blocker) {
 		}
 	}
 	return found
-}
-
-// lastJob returns the newest job if a stop or a failure of it has suspended the cluster.
-func (f Facts) lastJob() (job web.Job, suspends bool) {
-	if len(f.Jobs) == 0 || f.isBusy() {
-		return job, false
-	}
-	job = f.Jobs[0]
-	return job, job.Outcome != store.PastDone && slices.ContainsFunc(f.Suspensions, func(s web.Suspension) bool {
-		return (s.Cause == store.SuspendedByStop || s.Cause == store.SuspendedByFailure) && !s.Since.Before(job.Started)
-	})
-}
-
-func stoppedInstall(f Facts) []web.Blocker {
-	job, suspends := f.lastJob()
-	if !suspends || job.Upgrade || job.Kind != "" || job.Outcome != store.PastStopped {
-		return nil
-	}
-	return []web.Blocker{{Message: "the installation " + job.ID + " was stopped", Run: job.ID, Since: job.Finished, Command: rollout.ResumeCommand(f.Cluster)}}
 }
 
 // failedNodes returns those of a rollout that is stopped, or whose failure has suspended the cluster.
@@ -162,7 +138,7 @@ func stoppedRollout(f Facts) []web.Blocker {
 		return nil
 	}
 	b := web.Blocker{
-		Message: prefixed("the "+f.rolloutTitle()+" is unfinished", f.Rollout.Stopped), Run: f.Rollout.ID, Since: f.endOf(f.Rollout.ID),
+		Message: prefixed("the "+f.rolloutTitle()+" is unfinished", f.Rollout.Stopped), Run: f.Rollout.ID, Since: f.findJob(f.Rollout.ID).Finished,
 		Hint: f.withdrawalHint(store.SuspendedByStop), Command: f.continueCommand(),
 	}
 	if i := slices.IndexFunc(f.Suspensions, func(s web.Suspension) bool { return s.Cause == store.SuspendedByStop }); i >= 0 {

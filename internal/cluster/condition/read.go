@@ -27,7 +27,7 @@ type Source interface {
 }
 
 // Read returns the conditions of some clusters. Without any names, it returns those that have a rollout, a suspension, a restore, a rotation
-// or a stored request. records may be nil.
+// or an open job. records may be nil.
 func Read(ctx context.Context, src Source, records map[string]record.Cluster, clusters []string, now time.Time) ([]web.Condition, error) {
 	inventory, _ := src.Inventory(ctx) // the daemon of a command has none
 	upgrades, err := src.Upgrades(ctx)
@@ -69,7 +69,7 @@ func Read(ctx context.Context, src Source, records map[string]record.Cluster, cl
 func namedIn(upgrades []web.UpgradeInfo, suspended []web.Suspension, restores web.PendingRestores, rotations map[string]*record.Rotation, records map[string]record.Cluster) []string {
 	names := map[string]bool{}
 	for name, c := range records {
-		if c.Job != nil && c.Job.Command != "" {
+		if len(c.Open) > 0 {
 			names[name] = true
 		}
 	}

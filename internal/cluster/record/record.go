@@ -48,8 +48,10 @@ type Cluster struct {
 	RolledBack map[string]string `json:"rolledBack,omitempty"`
 	// Started is the request of the newest rollout, with which `provision resume` continues it.
 	Started *StartedRollout `json:"started,omitempty"`
-	// Job is the newest installation, removal or wipe that an operator has requested, or nil.
-	Job *StartedJob `json:"job,omitempty"`
+	// Open has the jobs that operators have confirmed and that have not ended, the oldest first (I29). It is nil in the record of an
+	// earlier release, which only has Job: the newest installation, removal or wipe.
+	Open []OpenJob   `json:"open,omitzero"`
+	Job  *StartedJob `json:"job,omitempty"`
 	// Revert is the one downgrade that a daemon may make by itself, or nil.
 	Revert *Revert `json:"revert,omitempty"`
 	// Rotation is the pass of a rotation of secrets that a rollout last began. It is nil once the last pass is verified.
@@ -113,6 +115,9 @@ const spareSeparator = "@"
 
 // SpareName is the name of a cluster whose own was taken by another.
 func (c *Cluster) SpareName() string { return c.Name + spareSeparator + c.ID }
+
+// HasSpareName reports whether another cluster has taken its name.
+func (c *Cluster) HasSpareName() bool { return strings.Contains(c.Name, spareSeparator) }
 
 // SetRequested replaces the requested rollout of a site. nil deletes it.
 func (c *Cluster) SetRequested(site string, request json.RawMessage) {

@@ -13,7 +13,7 @@ import (
 )
 
 // Kind names a restore in the history, and is its change in an approved plan.
-const Kind = "restore"
+const Kind = record.KindRestore
 
 // Record is stored before each step that it describes (I8).
 type Record record.Restore
@@ -45,9 +45,12 @@ func (r Record) Save(registry clusters.Registry, cluster string, stale ...record
 	return err
 }
 
-// End deletes the record.
+// End deletes the record. It closes the job in the same write, because that would otherwise look like one that has not begun.
 func End(registry clusters.Registry, cluster string) error {
-	_, err := registry.Update(cluster, func(c *record.Cluster) { c.Restore = nil })
+	_, err := registry.Update(cluster, func(c *record.Cluster) {
+		c.Restore = nil
+		c.CloseJobs(func(j record.OpenJob) bool { return j.Kind == record.KindRestore })
+	})
 	return err
 }
 

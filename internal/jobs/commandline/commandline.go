@@ -52,6 +52,28 @@ func OfWipe(r web.WipeRequest) string {
 	})
 }
 
+// OfInstall is OfRollout for an installation.
+func OfInstall(r web.RunRequest) string {
+	return format("install", r.Cluster, map[string]string{
+		"node": r.Nodes, "selector": r.Selector, "exclude": r.Exclude, "reinstall": r.Reinstall, "drain-timeout": r.DrainTimeout,
+		"wipe-volumes": r.WipeVolumes, "until": r.Until, "max-failures": r.MaxFailures,
+	}, map[string]bool{
+		"accept-data-loss": r.AcceptDataLoss, "outside-window": r.OutsideWindow, "no-drain": r.NoDrain, "evict-bare-pods": r.EvictBarePods,
+		"all-at-once": r.AllAtOnce, "wipe-data-disks=" + r.WipeDataDisks: r.WipeDataDisks != "",
+	})
+}
+
+// OfRestore is OfRollout for an etcd restore. It lacks --identity, because the request has the key and not its file.
+func OfRestore(r web.RestoreRequest) string {
+	command := format("cluster restore", r.Cluster, map[string]string{
+		"snapshot": r.Snapshot, "lost": strings.Join(r.Lost, ","), "wipe-volumes": r.WipeVolumes,
+	}, map[string]bool{"accept-data-loss": r.AcceptDataLoss, "no-save": r.NoSave, "skip-hash-check": r.SkipHashCheck})
+	for _, recipient := range r.SaveRecipients {
+		command += " " + wording.Command("--save-recipient", recipient)
+	}
+	return command
+}
+
 // format leaves out the flags that are empty or false.
 func format(command, cluster string, values map[string]string, switches map[string]bool) string {
 	words := append(strings.Fields("provision "+command), "--cluster", cluster)

@@ -29,6 +29,7 @@ func checkFields[T any](t *testing.T, command func(T) string, except ...string) 
 func TestI16APrintedCommandKeepsEveryFlagOfItsRequest(t *testing.T) {
 	t.Parallel()
 	checkFields(t, OfRemoval, "Digest")
+	checkFields(t, OfInstall, "Digest", "Bootstrap", "Steps")
 	checkFields(t, func(r web.UpgradeRequest) string {
 		kind, _ := r.Kind() // one field names one kind
 		return OfRollout(rollout.Of(kind), r)

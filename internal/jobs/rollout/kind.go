@@ -2,6 +2,7 @@
 package rollout
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -134,7 +135,16 @@ func RestoreNamesHint(cluster string) string {
 	return "restore the node files under their former names until the rollout has ended, or end it with `provision upgrade --cluster " + cluster + " --abandon`"
 }
 
-// GiveUpCommand returns the command that ends the unfinished removal or wipe of a node without continuing it.
-func GiveUpCommand(cluster, node string) string {
-	return ResumeCommand(cluster) + " " + wording.Command("--exclude", node)
+// GiveUpCommand returns the command that ends an open job of any kind without continuing it.
+func GiveUpCommand(cluster, job string) string {
+	return ResumeCommand(cluster) + " " + wording.Command("--abandon", job)
+}
+
+// NameJob names an open job of any kind for people. nodes may be empty.
+func NameJob(kind, id, nodes string) string {
+	noun := cmp.Or(map[string]string{"install": "installation", "restore": "etcd restore"}[kind], Of(kind).Noun)
+	if nodes == "" {
+		return "the " + noun + " " + id
+	}
+	return "the " + noun + " of " + nodes
 }

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -106,7 +106,7 @@ func (r *Removal) ended(result upgrade.Result, err error) error {
 		return r.failure
 	}
 	n := result.Nodes[0]
-	return fmt.Errorf("%s: %s; nothing else was done to it: run this again, or keep the node with `kubectl uncordon %s`", n.Node, n.Error, cmp.Or(n.KubernetesName, n.Node))
+	return fmt.Errorf("%s: %s; nothing else was done to it: run this again, or keep the node with `%s`", n.Node, n.Error, rollout.GiveUpCommand(r.node.Cluster, r.RunID()))
 }
 
 // removalStore keeps a removal or a wipe apart from the upgrade of its cluster. Node and cluster show which steps are left, so

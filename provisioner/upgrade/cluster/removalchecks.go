@@ -24,7 +24,7 @@ var removalChecks = []struct {
 	hint   string
 	found  func(r *Removal, s situation) string
 }{
-	{CodeUnfinished, upgrade.ScopeRun, "`provision resume` continues it, or ends it if the inventory no longer asks for it", func(_ *Removal, s situation) string {
+	{CodeUnfinished, upgrade.ScopeRun, "`provision resume` continues it, or ends it if the inventory no longer asks for it; with --exclude and a node's name, it goes on without that node", func(_ *Removal, s situation) string {
 		return withPrefix("a rollout of the cluster is unfinished: ", s.unfinished)
 	}},
 	{CodeAlive, upgrade.ScopeRun, "omit --dead: a node that is alive leaves the cluster by itself", func(r *Removal, s situation) string {

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/unmanaged"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
@@ -95,9 +95,10 @@ func (u *Upgrade) interruptedStandIn(r web.RemovalRequest, unknown error) (unlis
 	if err != nil {
 		return unlistedNode{}, err
 	}
-	if stored.Job != nil && strings.HasPrefix(stored.Job.Command, "provision remove "+r.Node+" ") { // so it is no typo
+	i := slices.IndexFunc(stored.Open, func(j record.OpenJob) bool { return j.Kind == record.KindRemoval && j.Nodes == r.Node })
+	if i >= 0 { // so it is no typo
 		gone := fmt.Errorf("%s has no file, and is no longer a member of %s", r.Node, r.Cluster)
-		return unlistedNode{}, web.Invalid(gone, "if its removal is still shown as unfinished, end that with `"+rollout.GiveUpCommand(r.Cluster, r.Node)+"`")
+		return unlistedNode{}, web.Invalid(gone, "end its unfinished removal with `"+rollout.GiveUpCommand(r.Cluster, stored.Open[i].Run)+"`")
 	}
 	return unlistedNode{}, unknown
 }

@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/condition"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -24,10 +22,14 @@ type resumer interface {
 	StartUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error)
 }
 
-// isResumable leaves the jobs that wipe disks to the command line, whose plan lists what is lost.
+// isResumable leaves the jobs that write to disks to the command line, whose plan lists what is lost.
 func isResumable(c web.Condition) bool {
-	isWipe := slices.ContainsFunc(c.Blockers, func(b web.Blocker) bool { return b.Reason == string(upgrade.SoftwareWipe) })
-	return strings.HasPrefix(c.Next, rollout.ResumeCommand(c.Cluster)) && !isWipe && !c.Has(web.BlockerInstallStopped, web.BlockerRemoval)
+	if len(c.Blockers) == 0 {
+		return false
+	}
+	next := c.Blockers[0]
+	writesDisks := next.Code == web.BlockerInstallStopped || next.Code == web.BlockerRemoval || next.Reason == record.KindWipe
+	return strings.HasPrefix(c.Next, rollout.ResumeCommand(c.Cluster)) && !writesDisks
 }
 
 // resumePlan is what the button would do.
@@ -56,7 +58,7 @@ func (s *site) planResume(ctx context.Context, name string) (p resumePlan, err e
 	if p.Resumption, err = s.resumer.PlanResume(ctx, name); err != nil {
 		return p, err
 	}
-	if p.Removal != nil || p.Wipe != nil {
+	if p.Install != nil || p.Removal != nil || p.Wipe != nil || p.Restore != nil {
 		return p, web.Invalid(errors.New("the unfinished job wipes disks"), "run `"+rollout.ResumeCommand(name)+"`")
 	}
 	suspensions, err := s.resumer.Suspensions(ctx)

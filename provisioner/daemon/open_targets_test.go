@@ -4,12 +4,11 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machines"
-	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func TestI11AnUnfinishedJobOnlyContinuesOnItsMachine(t *testing.T) {
@@ -61,8 +60,8 @@ func TestOnlyARemovalContinuesWithoutItsNodeFile(t *testing.T) {
 		{upgrade.SoftwareWipe, renamed, false},
 		{upgrade.SoftwareWipe, before, true},
 	} {
-		job := web.Job{Past: store.Past{Cluster: "prod", Kind: string(tt.kind), Target: "node-02"}}
-		if err := refuseOtherMachine(job, machine, []inventory.Node{tt.left}); (err == nil) != tt.continues {
+		job := record.OpenJob{Kind: string(tt.kind), Nodes: "node-02", Targets: []record.Target{{Node: "node-02", Machine: machine}}}
+		if err := refuseOtherMachine("prod", job, []inventory.Node{tt.left}); (err == nil) != tt.continues {
 			t.Errorf("a %s with only %s in the inventory: %v", tt.kind, tt.left.Name, err)
 		}
 	}

@@ -1,0 +1,72 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// AbandonJob gives up an open job that is not running. It touches no machine, and lifts no suspension.
+func (d *Daemon) AbandonJob(ctx context.Context, cluster, id string) (abandoned web.AbandonedJob, err error) {
+	if j := d.jobs.findJob(id); j != nil && j.active() {
+		return abandoned, j.busy()
+	}
+	c, run, err := d.readStoppedJobs(cluster)
+	if err != nil {
+		return abandoned, err
+	}
+	i := slices.IndexFunc(c.Open, func(j record.OpenJob) bool { return j.Run == id })
+	if i < 0 {
+		return abandoned, web.NotFound("%s has no stopped job %s: `provision status --cluster %[1]s` shows the open ones", cluster, id)
+	}
+	abandoned.OpenJob = showOpenJob(c.Open[i])
+	switch {
+	case run.ID == id && run.unfinished():
+		abandoned.Rollout = &web.UpgradeInfo{}
+		*abandoned.Rollout, err = d.AbandonUpgrade(ctx, cluster)
+	case c.Restore != nil && c.Restore.Run == id:
+		abandoned.Restore = &web.RestoreInfo{}
+		*abandoned.Restore, err = d.AbandonRestore(ctx, cluster)
+		return abandoned, err
+	}
+	if err != nil {
+		return abandoned, err
+	}
+	return abandoned, d.giveUpOrder(ctx, cluster, c.Open[i])
+}
+
+// closeUnbegun gives up the newest of some stopped jobs, for a caller whose engine has none. It returns the zero value if there is none.
+func (d *Daemon) closeUnbegun(ctx context.Context, cluster string, selects func(record.OpenJob) bool) (record.OpenJob, error) {
+	c, _, err := d.readStoppedJobs(cluster)
+	if err != nil {
+		return record.OpenJob{}, err
+	}
+	for _, j := range slices.Backward(c.Open) {
+		if selects(j) {
+			return j, d.giveUpOrder(ctx, cluster, j)
+		}
+	}
+	return record.OpenJob{}, nil
+}
+
+func (d *Daemon) giveUpOrder(ctx context.Context, cluster string, j record.OpenJob) error {
+	if err := d.history.settleKilled(cluster, j.Run); err != nil {
+		return err
+	}
+	if err := d.open.closeJobs(cluster, func(other record.OpenJob) bool { return other.Run == j.Run }); err != nil {
+		return err
+	}
+	d.events.announce(cluster, j.Run, lifecycle.Held, rollout.NameJob(j.Kind, j.Run, j.Nodes)+" was given up by "+cmp.Or(web.Caller(ctx), "an operator"), nil)
+	d.comparisons.compareSoon(cluster)
+	return nil
+}
+
+// AbandonJob is that of Daemon, in the name of the user.
+func (o *Own) AbandonJob(ctx context.Context, cluster, id string) (web.AbandonedJob, error) {
+	return o.Daemon.AbandonJob(web.OnBehalfOf(ctx, o.user), cluster, id)
+}
