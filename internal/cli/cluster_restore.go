@@ -88,7 +88,7 @@ func (s *session) restoreCluster(ctx context.Context, f restoreFlags) error {
 	n := need{duty: s.unlessDry(daemon.Works), read: read, inUse: exitRefused}
 	if !f.abandon {
 		return s.withInventory(ctx, n, func(ctx context.Context, d client) error {
-			return s.runJob(ctx, d, &restoreJob{s: s, restorer: d, keys: keys, request: f.RestoreRequest})
+			return s.runRepeatableJob(ctx, d, &restoreJob{s: s, restorer: d, keys: keys, request: f.RestoreRequest})
 		})
 	}
 	return s.withDaemon(ctx, n, func(ctx context.Context, d client) error {

@@ -108,11 +108,7 @@ func (a *app) rotate(ctx context.Context, f rotateFlags) error {
 		if err := s.renewTalosconfig(ctx, f.Cluster, file.Bundle); err != nil {
 			return err
 		}
-		// A pass that has failed or was stopped has suspended the cluster, and no command but resume lifts that.
-		suspensions, _ := d.suspensions(ctx, f.Cluster) // the rotation is done, and `status` shows them too
-		for _, one := range suspensions {
-			say(s.errOut, "warning: %s; %s\n", one.Text(), one.Remedy(rollout.ResumeCommand(f.Cluster)))
-		}
+		s.warnOfLeftSuspensions(ctx, d)
 		return nil
 	})
 }

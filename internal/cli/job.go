@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -52,6 +53,29 @@ func (s *session) runJob(ctx context.Context, d client, job jobCommand) (err err
 		return err
 	}
 	return job.report()
+}
+
+// runRepeatableJob is runJob for a job that the same command continues.
+func (s *session) runRepeatableJob(ctx context.Context, d client, job jobCommand) error {
+	if err := s.runJob(ctx, d, job); err != nil || s.flags.dryRun {
+		return err
+	}
+	s.warnOfLeftSuspensions(ctx, d)
+	return nil
+}
+
+// warnOfLeftSuspensions follows a finished job. A stop or a failure of an earlier attempt has suspended the cluster, and only
+// resume lifts that (I19).
+func (s *session) warnOfLeftSuspensions(ctx context.Context, d client) {
+	if s.liftsSuspensions {
+		return
+	}
+	suspensions, _ := d.suspensions(ctx, s.flags.cluster) // the job is done, and `status` shows them too
+	for _, one := range suspensions {
+		if one.Cause == store.SuspendedByStop || one.Cause == store.SuspendedByFailure {
+			say(s.errOut, "warning: %s; %s\n", one.Text(), one.Remedy(s.flags.resumeLine()))
+		}
+	}
 }
 
 // tellObstacles ends a plan.

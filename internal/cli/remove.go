@@ -104,7 +104,7 @@ func (s *session) removeNode(ctx context.Context, f removeFlags) error {
 	}
 	n := need{duty: s.unlessDry(duty), read: read, kubeconfig: f.kubeconfig, inUse: exitRefused}
 	return s.withInventory(ctx, n, func(ctx context.Context, d client) error {
-		return s.runJob(ctx, d, &removalJob{s: s, d: d, request: f.RemovalRequest})
+		return s.runRepeatableJob(ctx, d, &removalJob{s: s, d: d, request: f.RemovalRequest})
 	})
 }
 

@@ -41,6 +41,7 @@ func (r *resumption) tellOvertaken() {
 // continueOrder finishes the job. Only then does it lift the suspensions, so that no rollout gets in its way.
 func (r *resumption) continueOrder(ctx context.Context) error {
 	s := r.s
+	s.liftsSuspensions = true
 	earlier, err := askDaemon(ctx, s, func(d client) ([]web.Suspension, error) { return d.suspensions(ctx, s.flags.cluster) })
 	if err != nil {
 		return err

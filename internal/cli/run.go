@@ -134,6 +134,9 @@ func (s *session) runPlan(ctx context.Context, d client, request web.RunRequest,
 			s.warnOfSkipped(n.DataWipe.Skipped)
 		}
 	}
+	if err == nil {
+		s.warnOfLeftSuspensions(ctx, d)
+	}
 	return err
 }
 

@@ -25,6 +25,8 @@ type session struct {
 	// judged is the inventory that withInventory has chosen.
 	judged  inventoryRead
 	telling sync.Mutex // held while an event is printed; they come from several goroutines
+	// liftsSuspensions is true for resume, which does so after the job that it continues.
+	liftsSuspensions bool
 }
 
 // open reads the configuration and the flags that every session has.

@@ -86,7 +86,7 @@ func (s *session) wipeDisks(ctx context.Context, r web.WipeRequest, kubeconfig s
 func (s *session) runWipe(ctx context.Context, r *web.WipeRequest, read func() error, kubeconfig string) error {
 	n := need{duty: s.unlessDry(daemon.Works), read: read, kubeconfig: kubeconfig, inUse: exitRefused}
 	return s.withInventory(ctx, n, func(ctx context.Context, d client) error {
-		return s.runJob(ctx, d, &wipeJob{s: s, wiper: d, request: *r})
+		return s.runRepeatableJob(ctx, d, &wipeJob{s: s, wiper: d, request: *r})
 	})
 }
 

@@ -36,10 +36,10 @@ func title(u web.UpgradeInfo) string {
 func unfinishedRestore(f Facts) (found []web.Blocker) {
 	for _, r := range f.Restores.Unfinished {
 		if r.Cluster == f.Cluster && !r.Active {
-			found = append(found, web.Blocker{
+			found = append(found, f.offerGivingUp(web.Blocker{
 				Message: "the etcd restore " + r.ID + " is unfinished, and blocks rollouts and backups", Run: r.ID, Since: f.findJob(r.ID).Finished,
 				Hint: "add --identity FILE, unless the key of sops decrypts the snapshot", Command: wording.Command("provision", "cluster", "restore", f.Cluster),
-			})
+			}))
 		}
 	}
 	if len(found) > 0 {
@@ -85,6 +85,9 @@ func failedRollout(f Facts) (found []web.Blocker) {
 		if commits := f.findBadCommits(n); commits != "" {
 			b.Hint += "; to try the same config again, run `" + b.Command + "`"
 			b.Command = revertCommand(commits)
+		}
+		if f.Rollout.IsStopped() {
+			b = f.offerGivingUp(b)
 		}
 		found = append(found, b)
 	}
@@ -144,7 +147,7 @@ func stoppedRollout(f Facts) []web.Blocker {
 	if i := slices.IndexFunc(f.Suspensions, func(s web.Suspension) bool { return s.Cause == store.SuspendedByStop }); i >= 0 {
 		b.Message, b.Since = "the "+f.rolloutTitle()+" was stopped by "+cmp.Or(f.Suspensions[i].By, "an operator"), f.Suspensions[i].Since
 	}
-	return []web.Blocker{b}
+	return []web.Blocker{f.offerGivingUp(b)}
 }
 
 // suspensions leaves out those that the blocker of a rollout describes.

@@ -1,6 +1,8 @@
 package condition
 
 import (
+	"strings"
+
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
@@ -71,7 +73,15 @@ func (f Facts) describeOpenJob(j record.OpenJob) web.Blocker {
 	default:
 		b.Hint = "resume continues `" + j.Command + "`"
 	}
-	b.Hint += "; to give it up instead, run `" + rollout.GiveUpCommand(f.Cluster, j.Run) + "`"
+	return f.offerGivingUp(b)
+}
+
+// offerGivingUp ends the hint of a job's blocker. The pass of a rotation is taken back with its own command.
+func (f Facts) offerGivingUp(b web.Blocker) web.Blocker {
+	if b.Run == f.Rollout.ID && f.currentPass() != "" {
+		return b
+	}
+	b.Hint = strings.TrimPrefix(b.Hint+"; to give it up, run `"+rollout.GiveUpCommand(f.Cluster, b.Run)+"`", "; ")
 	return b
 }
 
