@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,6 +29,11 @@ type jobEnding struct {
 	signal syscall.Signal
 }
 
+// isTriedAfter spaces out the graceful endings. They take effect some writes later, so that neighbours give the same result.
+func (e jobEnding) isTriedAfter(write int) bool {
+	return e.signal == syscall.SIGKILL || write%4 == 1
+}
+
 var jobEndings = []jobEnding{{"kill", false, syscall.SIGKILL}, {"cancel", false, syscall.SIGINT}, {"kill the daemon", true, syscall.SIGKILL}, {"stop", true, 0}}
 
 // detours are what an operator may do before they follow the advice.
@@ -38,38 +44,61 @@ var detours = map[string]func(*interruptedJob){
 	"given up":    (*interruptedJob).giveUpAndOrderAgain,
 }
 
-// TestI29AnInterruptedJobIsFinishedByWhatStatusPrints takes a sample. With JOB_POINTS=all, it tries every ending after every write.
+// TestI29AnInterruptedJobIsFinishedByWhatStatusPrints takes a sample. With JOB_POINTS=all, it kills the job after every
+// write, and fails each node, with and without a daemon.
 func TestI29AnInterruptedJobIsFinishedByWhatStatusPrints(t *testing.T) {
 	needs.E2E(t, "it starts a fleet for each interruption")
 	t.Parallel()
-	all := os.Getenv("JOB_POINTS") == "all"
 	for i, name := range slices.Sorted(maps.Keys(interruptedKinds)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			row := interruptedKinds[name]
 			undisturbed := prepareJob(t, row)
-			writes := undisturbed.run(jobEndings[0], 0)
-			want := undisturbed.observeEffect(row)
-			for write := 1; write <= writes; write++ {
-				for e, ending := range jobEndings {
-					isSampled := slices.Contains([]int{3, writes / 2, writes - 1}, write) && e == (i+write)%len(jobEndings)
-					if !all && !isSampled {
-						continue
-					}
-					detour := slices.Sorted(maps.Keys(detours))[(write+2*e+i)%len(detours)]
-					t.Run(fmt.Sprintf("%s after write %d, %s", ending.name, write, detour), func(t *testing.T) {
-						t.Parallel()
-						j := prepareJob(t, row)
-						j.run(ending, write)
-						j.wantNothingRunning()
-						detours[detour](j)
-						j.followAdvice()
-						j.wantEffect(want)
-					})
-				}
+			writes := undisturbed.run(jobEnding{}, 0)
+			want := undisturbed.observeEffect()
+			for n, point := range choosePoints(row, writes, i) {
+				detour := slices.Sorted(maps.Keys(detours))[(i+n)%len(detours)]
+				t.Run(point.name+", "+detour, func(t *testing.T) {
+					t.Parallel()
+					j := prepareJob(t, row)
+					point.interrupt(j)
+					j.wantNothingRunning()
+					detours[detour](j)
+					j.followAdvice()
+					j.wantEffect(want)
+				})
 			}
 		})
 	}
+}
+
+// jobPoint is one interruption of a job.
+type jobPoint struct {
+	name      string
+	interrupt func(*interruptedJob)
+}
+
+// choosePoints varies the sample with the number of the row.
+func choosePoints(row interruptedKind, writes, rowNumber int) (points []jobPoint) {
+	all := os.Getenv("JOB_POINTS") == "all"
+	for write := 1; write <= writes; write++ {
+		for e, ending := range jobEndings {
+			isSampled := slices.Contains([]int{3, writes / 2, writes - 1}, write) && e == (rowNumber+write)%len(jobEndings)
+			isSwept := all && ending.isTriedAfter(write)
+			if isSampled || isSwept {
+				points = append(points, jobPoint{fmt.Sprintf("%s after write %d", ending.name, write), func(j *interruptedJob) { j.run(ending, write) }})
+			}
+		}
+	}
+	for n, node := range row.nodes {
+		for d, withDaemon := range []bool{false, true} {
+			isSampled := n == len(row.nodes)-1 && d == rowNumber%2
+			if all || isSampled {
+				points = append(points, jobPoint{fmt.Sprintf("fail %s with daemon=%t", node, withDaemon), func(j *interruptedJob) { j.failNode(node, withDaemon) }})
+			}
+		}
+	}
+	return points
 }
 
 // interruptedJob is a site with one job, whose operator only knows what the commands print.
@@ -79,6 +108,10 @@ type interruptedJob struct {
 	flags     []string
 	failpoint string
 	daemon    *daemonProcess
+	// rotation is nil for the other kinds.
+	rotation *rotationSite
+	// status is the exit status of the order.
+	status int
 	// confirmed is false if it was interrupted before it had stored anything.
 	confirmed bool
 	// reordered means that the job was given up and ordered again, which repeats the steps that it had finished.
@@ -92,7 +125,27 @@ func prepareJob(t *testing.T, row interruptedKind) *interruptedJob {
 	if config := textOf(t, s.ConfigFile()); strings.Contains(config, "leaseDuration: 2m") { // a killed job leaves its Lease behind
 		edit(t, s.Fleet, "provision.yaml", "leaseDuration: 2m", "leaseDuration: 15s")
 	}
-	return &interruptedJob{upgradeSite: s, row: row, flags: flags, failpoint: filepath.Join(t.TempDir(), "failpoint")}
+	j := &interruptedJob{upgradeSite: s, row: row, flags: flags, failpoint: filepath.Join(t.TempDir(), "failpoint")}
+	if row.kind == kindRotation {
+		j.rotation = &rotationSite{operator: &operator{upgradeSite: s}}
+		j.rotation.first = j.rotation.bundle()
+	}
+	return j
+}
+
+// failNode orders the job while a node is broken, and then mends the node.
+func (j *interruptedJob) failNode(node string, withDaemon bool) {
+	j.t.Helper()
+	breakNode := failHook
+	if j.row.breakNode != nil {
+		breakNode = j.row.breakNode
+	}
+	mend := breakNode(j.upgradeSite, node)
+	j.run(jobEnding{daemon: withDaemon}, math.MaxInt)
+	if j.status == exitDone {
+		j.t.Fatalf("the job has not failed on %s", node)
+	}
+	mend()
 }
 
 func (j *interruptedJob) order() []string {
@@ -135,6 +188,7 @@ func (j *interruptedJob) run(ending jobEnding, write int) int {
 		err = errors.Join(cmd.Process.Kill(), <-ended)
 	}
 	j.t.Logf("%s: %v\n%s", j.row.command, err, &output)
+	j.status = cmd.ProcessState.ExitCode()
 	if write == 0 && err != nil {
 		j.t.FailNow()
 	}
@@ -199,7 +253,7 @@ func (j *interruptedJob) wantNothingRunning() {
 // findJobBlockers leaves out those about health and drift, which an interruption causes for a while.
 func (j *interruptedJob) findJobBlockers() []web.Blocker {
 	j.t.Helper()
-	codes := []string{web.BlockerRestore, web.BlockerRemoval, web.BlockerRolloutFailed, web.BlockerRolloutStopped, web.BlockerInstallStopped, web.BlockerSuspended}
+	codes := []string{web.BlockerRestore, web.BlockerRemoval, web.BlockerRolloutFailed, web.BlockerRolloutStopped, web.BlockerInstallStopped, web.BlockerSuspended, web.BlockerRotation}
 	return slices.DeleteFunc(shownCondition(j.t, j.Fleet).Blockers, func(b web.Blocker) bool { return !slices.Contains(codes, b.Code) })
 }
 
@@ -258,7 +312,7 @@ func (j *interruptedJob) giveUpAndOrderAgain() {
 
 func (j *interruptedJob) wantEffect(want clusterEffect) {
 	j.t.Helper()
-	got := j.observeEffect(j.row)
+	got := j.observeEffect()
 	for name, m := range got.Machines {
 		if wanted := want.Machines[name]; j.reordered {
 			m.Wipes = min(m.Wipes, wanted.Wipes)

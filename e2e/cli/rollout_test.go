@@ -39,7 +39,8 @@ func (s upgradeSite) kinds() (kinds []string) {
 // policy writes the section upgrade of the cluster.
 func (s upgradeSite) policy(text string) {
 	s.t.Helper()
-	edit(s.t, s.Fleet, "nodes/prod/_defaults.yaml", "talosconfig:", "upgrade: "+text+"\ntalosconfig:")
+	const defaults = "nodes/prod/_defaults.yaml"
+	put(s.t, s.Fleet, defaults, "upgrade: "+text+"\n"+textOf(s.t, filepath.Join(folderOf(s.Fleet), defaults)))
 }
 
 func TestARebootTakesEachNodeOnceAndKeepsABoundedNumberOfSnapshots(t *testing.T) {
