@@ -3,8 +3,6 @@ package cluster_test
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -22,9 +20,7 @@ func TestAVirtualMachineThatPrefersAnotherDiskIsNotInstalled(t *testing.T) {
 			s.Fatal(err)
 		}
 		const install = "sudo provision install --cluster k8s-prod --yes"
-		configs := slices.IndexFunc(s.readme, func(command string) bool { return strings.HasPrefix(command, "provision cluster init") })
-		s.enterReadme(s.readme[:configs+1], func() {})
-		s.enter(install + " --until maintenance")
+		s.bootWithAddress()
 		wantOutput(s.T, s.lab, "provision plan --cluster k8s-prod", 0, old.Serial)
 		s.enter(install + " --until configured")
 		s.lab.Await(10*time.Minute, func(context.Context) error {

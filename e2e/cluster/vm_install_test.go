@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
@@ -56,6 +57,13 @@ func (s *vmSite) enterReadme(commands []string, inMaintenance func()) {
 		s.enter(command)
 		s.fitInventory(command)
 	}
+}
+
+// bootWithAddress follows the README until the inventory has addresses, and then boots both machines into maintenance mode.
+func (s *vmSite) bootWithAddress() {
+	configs := slices.IndexFunc(s.readme, func(command string) bool { return strings.HasPrefix(command, "provision cluster init") })
+	s.enterReadme(s.readme[:configs+1], func() {})
+	s.enter("sudo provision install --cluster k8s-prod --yes --until maintenance")
 }
 
 func (s *vmSite) install() {
@@ -143,12 +151,7 @@ func (s *vmSite) reinstallOnBond() {
 	s.expectData(false)
 	s.expectEvicted(pod)
 
-	if got := strings.Count(s.talosctl("read /proc/net/bonding/bond0"), "Slave Interface:"); got != 2 {
-		s.Errorf("the bond has %d members, want 2", got)
-	}
-	if want := fmt.Sprintf("bond0.%d/%s/24", taloslab.VLAN, s.address); !strings.Contains(s.talosctl("get addresses"), want) {
-		s.Errorf("the VM lacks the address %s", want)
-	}
+	s.expectBond(fmt.Sprintf("bond0.%d", taloslab.VLAN), s.address+"/24")
 	s.writeMarkers()
 }
 
