@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"syscall"
 
 	"github.com/talos-provision/provision/internal/cli"
@@ -27,14 +27,19 @@ type interruption struct {
 
 // setFailpoint appends a byte to the file PATH.writes for each write, so that a test can count them.
 func setFailpoint(path string) {
-	var writes atomic.Int64
+	var (
+		mu    sync.Mutex
+		count int
+	)
 	failpoint.SetAfterStateWrite(func() {
 		var at interruption
 		text, err := os.ReadFile(path)
 		if err != nil || json.Unmarshal(text, &at) != nil {
 			return
 		}
-		count := int(writes.Add(1))
+		mu.Lock()
+		defer mu.Unlock()
+		count++
 		_ = os.WriteFile(path+".writes", make([]byte, count), 0o600) // the test misses the file
 		switch {
 		case count != at.Write:

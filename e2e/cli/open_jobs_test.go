@@ -122,6 +122,8 @@ func prepareJob(t *testing.T, row interruptedKind) *interruptedJob {
 	t.Helper()
 	s, flags := row.prepare(t)
 	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
+	// An interruption can spoil a network boot, and a worker waits for the retry of its control plane only until its own timeout.
+	edit(t, s.Fleet, "provision.yaml", "bootTimeout: 2m", "bootTimeout: 40s")
 	if config := textOf(t, s.ConfigFile()); strings.Contains(config, "leaseDuration: 2m") { // a killed job leaves its Lease behind
 		edit(t, s.Fleet, "provision.yaml", "leaseDuration: 2m", "leaseDuration: 15s")
 	}
@@ -288,7 +290,7 @@ func (j *interruptedJob) followAdvice() {
 
 // rebootControlPlane is an unrelated job, which the open one may refuse.
 func (j *interruptedJob) rebootControlPlane() {
-	j.provision("reboot", "--node", "node-01", "--no-drain", "--single-node", "--gate-timeout", "5s", "--yes")
+	j.provision("reboot", "--node", "node-01", "--no-drain", "--single-node", "--no-snapshot", "--gate-timeout", "5s", "--yes")
 }
 
 // giveUpAndOrderAgain checks that a job that was given up stays so.

@@ -122,9 +122,7 @@ func (d *Daemon) settleHistory(ctx context.Context) {
 		d.history.keepPast(now)
 	}
 	for _, p := range newest {
-		if p.ID != "" { // a requested upgrade has no ID before it begins
-			d.history.keepPast(p)
-		}
+		d.history.keepPast(p)
 	}
 }
 
@@ -143,6 +141,9 @@ func (d *Daemon) newest(ctx context.Context) (map[string]store.Past, error) {
 		newest[r.ID] = pastRun(r)
 	}
 	for _, u := range upgrades {
+		if u.Started.IsZero() { // it has reached no node, and begins anew under another ID
+			continue
+		}
 		p := pastUpgrade(u)
 		p.Site = d.opts.Site
 		newest[u.ID] = p
