@@ -40,9 +40,11 @@ func (m *Machine) args(boot redfishtest.Boot, serial, rom string) []string {
 	if c.UnpluggedMAC != "" {
 		args = append(args, "-device", "virtio-net-pci,id=unplugged,romfile=,mac="+escape(c.UnpluggedMAC))
 	}
+	// Like a real NIC, these report their speed. Without one, Linux uses no member of an 802.3ad bond.
+	const nic = "virtio-net-pci,speed=10000,duplex=full"
 	args = append(args,
 		"-netdev", "tap,id=net0,script=no,downscript=no,ifname="+m.tap,
-		"-device", fmt.Sprintf("virtio-net-pci,netdev=net0,mac=%s,bootindex=%d,", escape(c.MAC), network)+rom,
+		"-device", fmt.Sprintf(nic+",netdev=net0,mac=%s,bootindex=%d,", escape(c.MAC), network)+rom,
 		"-drive", "if=none,id=disk0,format=raw,file="+escape(c.Disk),
 		"-device", fmt.Sprintf("virtio-blk-pci,drive=disk0,bootindex=%d", disk),
 		// OVMF of 2024 and later has no network without a source of randomness.
@@ -51,7 +53,7 @@ func (m *Machine) args(boot redfishtest.Boot, serial, rom string) []string {
 	if c.SecondMAC != "" {
 		args = append(args,
 			"-netdev", "tap,id=net1,script=no,downscript=no,ifname="+m.secondTap,
-			"-device", "virtio-net-pci,netdev=net1,romfile=,mac="+escape(c.SecondMAC))
+			"-device", nic+",netdev=net1,romfile=,mac="+escape(c.SecondMAC))
 	}
 	for i, d := range c.DataDisks {
 		// QEMU ignores a discard by default, as a hard disk does.
