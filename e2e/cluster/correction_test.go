@@ -62,8 +62,8 @@ func TestARerunCorrectsTheFlagThatANewAPIServerRejects(t *testing.T) {
 		l.WriteFile(file, patch+"event-tll: 2h\n")
 		l.SetKeys("provision.yaml", "budgets: {installTimeout: 40s, readyTimeout: 90s}\n")
 		const export = "export TALOSCONFIG=configs/k8s-prod/talosconfig"
-		wantOutput(t, l, installProd, 1, "unknown flag", export, "talosctl dmesg --nodes 10.40.0.11")
-		enter(l, export+" && talosctl dmesg --nodes 10.40.0.11")
+		wantOutput(t, l, installProd, 1, "unknown flag", export, "talosctl logs controller-runtime --nodes 10.40.0.11")
+		enter(l, export+" && talosctl logs controller-runtime --nodes 10.40.0.11")
 
 		l.WriteFile(file, patch+"event-ttl: 2h\n")
 		wantOutput(t, l, "sudo provision plan", 0, "next: provision install --cluster k8s-prod")

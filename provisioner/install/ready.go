@@ -132,7 +132,7 @@ func (n *node) readyFailed(ctx context.Context) (transition, error) {
 	case n.waiting.unregistered:
 		failure.Hint = "it has not registered with Kubernetes: check that it can pull " + cmp.Or(n.config.Images()[talos.Kubelet], "the kubelet") +
 			", its time servers, the cluster's endpoint and the flags of the API server; " +
-			"`talosctl dmesg --nodes " + n.host() + "` has Talos' errors; after a correction, `provision install --cluster " + n.Cluster + "` continues"
+			"`talosctl logs controller-runtime --nodes " + n.host() + "` has Talos' errors; after a correction, `provision install --cluster " + n.Cluster + "` continues"
 	case !n.c.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
 		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see `provision cluster bootstrap " + n.Cluster + " --dry-run`, check the CNI's pods and retry"
 	case !n.c.bringsNetwork(n.Cluster):
