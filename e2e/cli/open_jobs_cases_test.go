@@ -135,3 +135,53 @@ func TestI29ARemovedNodeLeavesTheRolloutThatNamesIt(t *testing.T) {
 		})
 	}
 }
+
+func TestI11AReinstallationThatIsFinishedUnderANewNameIsClosed(t *testing.T) {
+	t.Parallel()
+	s := failSecondReinstall(t)
+	for _, folder := range []string{"nodes/prod", "configs/prod"} {
+		folder = filepath.Join(folderOf(s.Fleet), folder)
+		if err := os.Rename(filepath.Join(folder, "node-03.yaml"), filepath.Join(folder, "heron-03.yaml")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	edit(t, s.Fleet, "configs/prod/heron-03.yaml", "hostname: node-03", "hostname: heron-03")
+	s.provision("resume", "--yes").says(t, exitDone)
+	s.wantWipes(1, 1)
+	if c := shownCondition(t, s.Fleet); c.Has(web.BlockerInstallStopped) {
+		t.Errorf("the condition is %+v", c)
+	}
+}
+
+func TestI29GivingUpAKilledReinstallationRunsTheHookThatItOwes(t *testing.T) {
+	t.Parallel()
+	s := running(t, 1, 2, nil)
+	h := s.addScriptedHook()
+	ran := filepath.Join(t.TempDir(), "ran")
+	writeFile(t, h.after, "echo $PROVISION_NODE >>"+ran)
+	s.killInHook(h, "install --node node-02 --reinstall node-02 --no-drain")
+	abandoned := s.runQuoted(s.findBlocker(web.BlockerInstallStopped).Hint, "--abandon")
+	abandoned.says(t, exitDone)
+	if got := textOf(t, ran); got != "node-02\n" {
+		t.Errorf("the step after has run for %q", got)
+	}
+	s.wantWipes(0, 0)
+	s.runQuoted(abandoned.err, "--reinstall", "--yes").says(t, exitDone)
+	s.wantWipes(1, 0)
+}
+
+func TestI29AFailedDefragmentationStaysOpenUntilItIsResumed(t *testing.T) {
+	t.Parallel()
+	s, _ := prepareControlPlanes(t)
+	h := s.addScriptedHook()
+	writeFile(t, h.before, `test "$PROVISION_NODE" != node-02`)
+	s.provision("cluster", "defrag", "--yes").says(t, exitRefused)
+	writeFile(t, h.before, "true")
+	s.provision("resume", "--yes").says(t, exitDone)
+	if got := slices.Compact(slices.Sorted(slices.Values(s.Clusters()[0].Defragmented))); !slices.Equal(got, firstThreeNodes) {
+		t.Errorf("only %v are defragmented", got)
+	}
+	if c := shownCondition(t, s.Fleet); len(c.Blockers) > 0 {
+		t.Errorf("the condition is %+v", c)
+	}
+}

@@ -140,6 +140,8 @@ type clusterEffect struct {
 	Machines map[string]machineEffect
 	Versions map[string]string
 	Data     string
+	// Defragmented has each member once, because a repeated defragmentation only takes time.
+	Defragmented []string
 	// Pass is that of an unfinished rotation.
 	Pass rotation.Pass
 }
@@ -150,6 +152,7 @@ func (j *interruptedJob) observeEffect() clusterEffect {
 	effect := clusterEffect{Machines: map[string]machineEffect{}, Versions: s.running()}
 	for _, c := range s.Clusters() {
 		effect.Data = c.Data
+		effect.Defragmented = slices.Compact(slices.Sorted(slices.Values(c.Defragmented)))
 	}
 	for _, m := range s.Machines() {
 		one := machineEffect{Wipes: s.countWipes(m.Name), On: m.Powered(), Installers: m.Installers(), Cordoned: s.isCordoned(m.Name)}

@@ -99,10 +99,11 @@ func (r *resumption) run(ctx context.Context) (err error) {
 	if r.changes.Exclude != "" && r.plan.Rollout == nil {
 		return r.printLifted(r.abandonExcluded(ctx))
 	}
+	if r.continuesOrder() { // it may change the other jobs, and ends with the condition, which shows them
+		return r.printLifted(r.continueOrder(ctx))
+	}
 	defer r.tellOvertaken()
 	switch {
-	case r.continuesOrder():
-		return r.printLifted(r.continueOrder(ctx))
 	case r.plan.Rollout != nil:
 		n.duty, n.inUse, n.read = s.unlessDry(dutyOf(*r.plan.Rollout)), exitRefused, func() error { return s.readNodes("") }
 		err = s.withInventory(ctx, n, r.continueRollout)

@@ -13,7 +13,12 @@ import (
 
 func (r *resumption) proposeAbandon(id string) string {
 	f := flags{cluster: r.s.flags.cluster}
-	return strings.TrimSpace(f.propose("resume", "--abandon", id) + " " + quotedWords(r.s.flags.location()))
+	return r.locateCommand(f.propose("resume", "--abandon", id))
+}
+
+// locateCommand adds the flags that lead to the same inventory and daemon.
+func (r *resumption) locateCommand(command string) string {
+	return strings.TrimSpace(command + " " + quotedWords(r.s.flags.location()))
 }
 
 // abandonJob gives up the job that --abandon names. The suspensions stay, so that the daemon does not begin the same change.
@@ -64,6 +69,16 @@ func (r *resumption) giveUpJob(ctx context.Context, d client, id string) error {
 	}
 	say(s.errOut, "gave up %s; its finished steps are not undone\n", rollout.NameJob(abandoned.Kind, abandoned.ID, abandoned.Nodes))
 	if !abandoned.Wipes { // it has cordoned nothing
+		return nil
+	}
+	if abandoned.Command != "" {
+		say(s.errOut, "A node whose wipe has begun may stay down. If one does, finish the job with `%s`\n", r.locateCommand(abandoned.Command))
+	}
+	if err := r.read(ctx, d); err != nil {
+		return err
+	}
+	hasOtherJob := r.before.Has(web.BlockerRolloutStopped, web.BlockerRolloutFailed, web.BlockerRemoval, web.BlockerRestore)
+	if hasOtherJob || r.plan.Continues { // its nodes stay cordoned, and `status` shows the others
 		return nil
 	}
 	return r.cleanUp(ctx, d)

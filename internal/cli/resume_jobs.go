@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -29,11 +28,10 @@ func (r *resumption) findOpenJob(id string) (found web.OpenJob) {
 
 // tellOvertaken names the jobs that resume leaves alone.
 func (r *resumption) tellOvertaken() {
-	location := quotedWords(r.s.flags.location())
 	for _, j := range r.plan.Open {
 		if j.Overtaken {
 			say(r.s.errOut, "%s is unfinished, and resume has left it alone, because another job or a suspension has come since\n  -> continue it with `%s`, or give it up with `%s`\n",
-				rollout.NameJob(j.Kind, j.ID, j.Nodes), strings.TrimSpace(j.Command+" "+location), r.proposeAbandon(j.ID))
+				rollout.NameJob(j.Kind, j.ID, j.Nodes), r.locateCommand(j.Command), r.proposeAbandon(j.ID))
 		}
 	}
 }

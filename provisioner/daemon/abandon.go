@@ -55,6 +55,11 @@ func (d *Daemon) closeUnbegun(ctx context.Context, cluster string, selects func(
 }
 
 func (d *Daemon) giveUpOrder(ctx context.Context, cluster string, j record.OpenJob) error {
+	if len(j.Targets) > 0 && len(d.jobs.activeJobs(cluster)) == 0 { // an active job has run them, and owes its own
+		if err := d.endOwedHooks(cluster); err != nil {
+			return err
+		}
+	}
 	if err := d.history.settleKilled(cluster, j.Run); err != nil {
 		return err
 	}
@@ -64,6 +69,14 @@ func (d *Daemon) giveUpOrder(ctx context.Context, cluster string, j record.OpenJ
 	d.events.announce(cluster, j.Run, lifecycle.Held, rollout.NameJob(j.Kind, j.Run, j.Nodes)+" was given up by "+cmp.Or(web.Caller(ctx), "an operator"), nil)
 	d.comparisons.compareSoon(cluster)
 	return nil
+}
+
+func (d *Daemon) endOwedHooks(cluster string) error {
+	l, err := d.leadership.leader()
+	if err != nil {
+		return err
+	}
+	return d.rollouts.endRemovalHooks(l, cluster)
 }
 
 // AbandonJob is that of Daemon, in the name of the user.

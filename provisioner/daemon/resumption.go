@@ -160,7 +160,7 @@ func (d *Daemon) planContinuation(plan *web.Resumption, g source.Generation, c r
 			return err
 		}
 		plan.Rollout.Exclude = wording.FoldNames(excluded)
-		return checkStoredSelection(g.Tree, *plan.Rollout)
+		return checkStoredSelection(g.Tree, run.ID, *plan.Rollout)
 	case !withdrawn && slices.ContainsFunc(run.records, func(n upgrade.Record) bool { return n.Verdict == upgrade.VerdictUndone }):
 		if !isStored {
 			request.Config = true
@@ -174,13 +174,13 @@ func (d *Daemon) planContinuation(plan *web.Resumption, g source.Generation, c r
 }
 
 // checkStoredSelection explains a node name that the operator has not typed now, so that it is not reported as a typo.
-func checkStoredSelection(tree *inventory.Tree, r web.UpgradeRequest) error {
+func checkStoredSelection(tree *inventory.Tree, job string, r web.UpgradeRequest) error {
 	if r.Nodes == "" {
 		return nil
 	}
 	if _, err := tree.Select(inventory.Selection{Nodes: []string{r.Nodes}}); err != nil {
 		missing := fmt.Errorf("the unfinished rollout of %s names %s, and a file of that list was renamed or deleted", r.Cluster, r.Nodes)
-		return web.Invalid(missing, rollout.RestoreNamesHint(r.Cluster))
+		return web.Invalid(missing, rollout.RestoreNamesHint(r.Cluster, job))
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ func (r *Runner) findRenamedNodes(run Run, machines []Machine) (found []Finding)
 		joins := slices.Contains(run.Excluded, former) && !slices.Contains(r.o.Exclude, m.Name)
 		if joins || r.isInTurn(former) || r.isInTurn(m.Name) {
 			f := Find(CodeWrongMachine, m.Name, "its machine was named %s when the %s began", former, run.Software.kind().Noun)
-			f.Hint = kinds.RestoreNamesHint(run.Cluster)
+			f.Hint = kinds.RestoreNamesHint(run.Cluster, run.ID)
 			found = append(found, f)
 		}
 	}

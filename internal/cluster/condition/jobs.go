@@ -80,7 +80,7 @@ func failedRollout(f Facts) (found []web.Blocker) {
 		b := web.Blocker{
 			Reason: n.Message, Nodes: []string{n.Node}, Run: f.Rollout.ID, Since: n.Since, Command: f.continueCommand(),
 			Message: prefixed("the "+f.rolloutTitle()+" failed on "+n.Node, prefixed(n.Message, n.Error)),
-			Hint:    strings.Trim(n.Hint+"; "+f.withdrawalHint(store.SuspendedByFailure), "; "),
+			Hint:    joinHints(n.Hint, f.withdrawalHint(store.SuspendedByFailure)),
 		}
 		if commits := f.findBadCommits(n); commits != "" {
 			b.Hint += "; to try the same config again, run `" + b.Command + "`"
@@ -118,7 +118,7 @@ func (f Facts) withdrawalHint(cause string) string {
 		return ""
 	}
 	if f.currentPass() != "" { // reverting the commit would delete secrets that nodes have already
-		return "until its last pass, --revert takes the rotation back instead"
+		return ""
 	}
 	if cause == store.SuspendedByFailure {
 		return "if the change itself is bad, revert or correct it in the inventory; once that is done, resume ends this rollout instead"

@@ -76,13 +76,17 @@ func (f Facts) describeOpenJob(j record.OpenJob) web.Blocker {
 	return f.offerGivingUp(b)
 }
 
-// offerGivingUp ends the hint of a job's blocker. The pass of a rotation is taken back with its own command.
+// offerGivingUp ends the hint of a job's blocker. For the pass of a rotation, unfinishedRotation has the offer.
 func (f Facts) offerGivingUp(b web.Blocker) web.Blocker {
 	if b.Run == f.Rollout.ID && f.currentPass() != "" {
 		return b
 	}
-	b.Hint = strings.TrimPrefix(b.Hint+"; to give it up, run `"+rollout.GiveUpCommand(f.Cluster, b.Run)+"`", "; ")
+	b.Hint = joinHints(b.Hint, "to give it up, run `"+rollout.GiveUpCommand(f.Cluster, b.Run)+"`")
 	return b
+}
+
+func joinHints(first, second string) string {
+	return strings.Trim(first+"; "+second, "; ")
 }
 
 // findJob returns the zero value for a job that the history lacks.

@@ -20,7 +20,16 @@ func unfinishedRotation(f Facts) []web.Blocker {
 	if f.Inventory.Commit != nil {
 		b.Hint = "if the command is waiting, commit and push the secrets bundle; otherwise run it in an up-to-date clone"
 	}
+	b.Hint = joinHints(b.Hint, f.offerRevert())
 	return []web.Blocker{b}
+}
+
+// offerRevert says how to give up a rotation, or returns "" in its last pass, when nodes may have dropped the old secrets.
+func (f Facts) offerRevert() string {
+	if rotation.Pass(f.Rotation.Pass) == rotation.Drop {
+		return ""
+	}
+	return "to take the rotation back, run `" + f.rotateCommand() + " --revert`"
 }
 
 func (f Facts) rotateCommand() string {

@@ -34,7 +34,7 @@ type OpenJob struct {
 
 // Target is a machine that a job was ordered to wipe.
 type Target struct {
-	// Node is its name at the time of the order.
+	// Node is its name at the time of the order. An installation follows a rename.
 	Node string `json:"node"`
 	// Machine is a store.Machine. It has no values for a node without a file.
 	Machine json.RawMessage `json:"machine,omitempty"`

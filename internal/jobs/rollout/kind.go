@@ -130,9 +130,9 @@ func SchematicValue(id string) string { return "schematic=" + id }
 // ResumeCommand returns the command that continues every kind of rollout, and lifts the suspensions of a cluster.
 func ResumeCommand(cluster string) string { return "provision resume --cluster " + cluster }
 
-// RestoreNamesHint is the remedy for an unfinished rollout whose nodes were renamed. `upgrade --abandon` ends every kind.
-func RestoreNamesHint(cluster string) string {
-	return "restore the node files under their former names until the rollout has ended, or end it with `provision upgrade --cluster " + cluster + " --abandon`"
+// RestoreNamesHint is the remedy for an unfinished rollout whose nodes were renamed.
+func RestoreNamesHint(cluster, job string) string {
+	return "restore the node files under their former names until the rollout has ended, or give it up with `" + GiveUpCommand(cluster, job) + "`"
 }
 
 // GiveUpCommand returns the command that ends an open job of any kind without continuing it.

@@ -47,7 +47,7 @@ func (c clusterCondition) Outcome() outcome {
 var blockerKinds = map[string]needKind{
 	web.BlockerRestore: needStopped, web.BlockerRejected: needRefused, web.BlockerRemoval: needStopped, web.BlockerRolloutFailed: needStopped,
 	web.BlockerRolloutStopped: needStopped, web.BlockerSuspended: needSuspended, web.BlockerRolloutBlocked: needBlocked,
-	web.BlockerRotation: needPerson,
+	web.BlockerRotation: needPerson, web.BlockerInstallStopped: needStopped,
 	web.BlockerCordoned: needWarning, web.BlockerBackup: needBackup, web.BlockerSettings: needWarning, web.BlockerUnmanaged: needWarning,
 }
 
