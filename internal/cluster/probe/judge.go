@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -165,11 +166,25 @@ func (n *node) healthWithoutAnswer(found []verdict.Finding, power reading, blind
 
 // completeHint names the node in the commands of a hint, and adds the way out for a dead one while etcd has the quorum for it.
 func (n *node) completeHint(h web.NodeHealth) string {
+	isSilent := h.Reason == reasonPoweredOff || h.Reason == reasonNoAnswer
+	if isSilent && n.mayBeWiped() {
+		finish := commandline.OfInstall(web.RunRequest{Cluster: n.Cluster, Nodes: n.Name, Reinstall: n.Name})
+		return "the unfinished reinstallation " + n.record.Run + " has told it to wipe its system disk: unless it has run since, install it with `" + finish + "`"
+	}
 	hint := strings.ReplaceAll(h.Hint, " NODE", " "+n.Name+" --cluster "+n.Cluster)
-	if (h.Reason == reasonPoweredOff || h.Reason == reasonNoAnswer) && n.cluster.etcd.Leader() != "" {
+	if isSilent && n.cluster.etcd.Leader() != "" {
 		hint += "; " + verdict.DeadHint(n.Cluster, n.Name)
 	}
 	return hint
+}
+
+// resetGrace is how long a node may still answer after the order to wipe itself, while it stops its pods.
+const resetGrace = 15 * time.Minute
+
+// mayBeWiped reports whether a run has ordered a wipe, and has given the node no config since, which clears that time.
+func (n *node) mayBeWiped() bool {
+	told := n.record.ToldToWipe
+	return !told.IsZero() && n.answered.Before(told.Add(resetGrace))
 }
 
 // blind reports whether several members are silent and nothing else answers. The likeliest cause is this host's network.

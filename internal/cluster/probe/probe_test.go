@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,6 +38,26 @@ func TestAnOutageAndItsEndAreAnnouncedOnceAcrossRestarts(t *testing.T) {
 		s.restart()
 		s.sweeps(3)
 		s.expect("n1 Healthy")
+	})
+}
+
+func TestASilentNodeThatWasToldToWipeItselfNeedsAnInstallationUnlessItHasRunSince(t *testing.T) {
+	withSite(t, 3, func(s *site) {
+		advises := func(flag string) bool { return strings.Contains(s.health["prod/n1"].Hint, flag) }
+		s.sweeps(1)
+		s.must(s.state.Record(store.Node{Cluster: "prod", Name: "n1", Run: "r1", State: "Booting", Reinstall: true, ToldToWipe: time.Now()}, store.Event{}))
+		s.kill(1)
+		s.sweeps(2)
+		if !advises("--reinstall n1") || advises("--dead") {
+			s.t.Errorf("after the wipe: %+v", s.health["prod/n1"])
+		}
+		s.revive(1)
+		s.sweeps(int(resetGrace/interval) + 1)
+		s.kill(1)
+		s.sweeps(2)
+		if advises("--reinstall") || !advises("--dead") {
+			s.t.Errorf("after it has run again: %+v", s.health["prod/n1"])
+		}
 	})
 }
 
