@@ -287,6 +287,27 @@ func TestI21AReinstallationThatARestartDropsIsNotDone(t *testing.T) {
 	})
 }
 
+func TestI29ANodeThatARestartFindsWipedIsRecordedAsReinstalled(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGuardedLab(t)
+		g.onEvent = func(e store.Event) {
+			if e.State == string(Maintenance) {
+				g.kill()
+			}
+		}
+		r := g.reinstall(1)
+		_, _ = g.run(g.start(), r) // it is killed
+		g.onEvent = nil
+		r.Reinstall = nil
+		r.Continued = true
+		summary, err := g.run(g.start(), r)
+		if err != nil || len(summary.Done) != 1 || !summary.Done[0].Reinstall || len(g.deeds("", didWipe)) != 1 {
+			t.Errorf("want one node that was reinstalled with one wipe: %+v, %v", summary, err)
+		}
+	})
+}
+
 func TestI18ADataLossNeedsItsApproval(t *testing.T) {
 	t.Parallel()
 	_, n, _ := inLife(t, &site{}, Pending, stepNone)

@@ -173,6 +173,12 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 		n.record.Attempts, n.record.ToldToWipe = old.Attempts, past(old.ToldToWipe)
 		n.begun = old.Attempts > 0 && !old.MayBeInUse
 	}
+	wasWipedByRun := continued && old.Reinstall && State(old.State) == Maintenance && p.state == Maintenance
+	if wasWipedByRun && !p.Reinstall { // without this, its wipe would still seem to be due when it is Ready
+		n.record.Reinstall = true
+		n.record.FormerSystem = old.FormerSystem
+		n.record.FormerVolumes = old.FormerVolumes
+	}
 	if p.Reinstall && p.installation() != "" {
 		n.record.ToldToWipe = time.Time{} // an earlier order has not wiped it
 	}

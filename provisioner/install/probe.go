@@ -47,7 +47,8 @@ func (n *node) probe(ctx context.Context) (transition, error) {
 			n.rememberAddress(host, n.TalosVersion)
 			return transition{State: Installed, Message: "runs Talos " + n.TalosVersion + " from the network, over its installation"}, nil
 		}
-		if loaded && known {
+		bootedConfigured := loaded && known
+		if bootedConfigured || n.missedWipe(ctx, host) {
 			return n.cameUpConfigured()
 		}
 		n.lastObstacle = "a configured Talos responds at " + host + ", and its identity is unknown"

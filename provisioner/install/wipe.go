@@ -155,6 +155,15 @@ func (n *node) cameUpConfigured() (transition, error) {
 	return transition{State: Pending, Message: fmt.Sprintf("attempt %d of %d: it came up configured, so its disk was not wiped; retrying", record.Attempts, budget)}, nil
 }
 
+// missedWipe reports whether a node that was told to wipe its disk runs its old installation again. Its firmware falls back
+// to the disk if the boot server goes away before the kernel is loaded.
+func (n *node) missedWipe(ctx context.Context, host string) bool {
+	if !n.reinstall || n.snapshot().ToldToWipe.IsZero() {
+		return false
+	}
+	return n.isFormer(n.admin.Inspect(ctx, host))
+}
+
 // diskNote says what is on the node's disk, for errors before the installation.
 func (n *node) diskNote() string {
 	if n.snapshot().ToldToWipe.IsZero() {
