@@ -185,3 +185,16 @@ func TestI29AFailedDefragmentationStaysOpenUntilItIsResumed(t *testing.T) {
 		t.Errorf("the condition is %+v", c)
 	}
 }
+
+func TestI19AStoppedJobThatItsOwnCommandFinishesNamesTheEndOfTheSuspension(t *testing.T) {
+	t.Parallel()
+	s := failSecondReinstall(t)
+	s.provision("stop")
+	finished := s.provision(strings.Fields(reinstallWorkers)...)
+	finished.says(t, exitDone)
+	s.findBlocker(web.BlockerSuspended)
+	s.runQuoted(finished.err, "resume").says(t, exitDone)
+	if c := shownCondition(t, s.Fleet); len(c.Blockers) > 0 {
+		t.Errorf("the condition is %+v", c)
+	}
+}

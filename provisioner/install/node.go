@@ -170,19 +170,25 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 		return nil, err
 	}
 	if continued {
-		n.record.Attempts, n.record.ToldToWipe = old.Attempts, past(old.ToldToWipe)
-		n.begun = old.Attempts > 0 && !old.MayBeInUse
-	}
-	wasWipedByRun := continued && old.Reinstall && State(old.State) == Maintenance && p.state == Maintenance
-	if wasWipedByRun && !p.Reinstall { // without this, its wipe would still seem to be due when it is Ready
-		n.record.Reinstall = true
-		n.record.FormerSystem = old.FormerSystem
-		n.record.FormerVolumes = old.FormerVolumes
+		n.continueRecord(old, p)
 	}
 	if p.Reinstall && p.installation() != "" {
 		n.record.ToldToWipe = time.Time{} // an earlier order has not wiped it
 	}
 	return n, nil
+}
+
+// continueRecord keeps what the run has done to the node before it was interrupted.
+func (n *node) continueRecord(old store.Node, p PlanNode) {
+	n.record.Attempts = old.Attempts
+	n.record.ToldToWipe = past(old.ToldToWipe)
+	n.begun = old.Attempts > 0 && !old.MayBeInUse
+	isWiped := old.Reinstall && State(old.State) == Maintenance && p.state == Maintenance
+	if isWiped && !p.Reinstall { // without this, its wipe would still seem to be due when it is Ready
+		n.record.Reinstall = true
+		n.record.FormerSystem = old.FormerSystem
+		n.record.FormerVolumes = old.FormerVolumes
+	}
 }
 
 // continues reports whether a run continues what an old record describes. The record must be of
