@@ -307,7 +307,9 @@ func TestI8ARestoreSurvivesAKill(t *testing.T) {
 	}
 	status, plan := s.provision("status", "--cluster", "weir"), s.provision("plan", "--cluster", "weir", "--node", "node-01", "--until", "installed")
 	for _, r := range []result{status, plan} {
-		if first, _, _ := strings.Cut(r.out, "\n\n"); !strings.Contains(first, "provision cluster restore weir") || strings.Contains(r.out, "provision resume") {
+		first, _, _ := strings.Cut(r.out, "\n\n")
+		advisesResume := strings.Count(r.out, "provision resume") > strings.Count(r.out, "provision resume --cluster weir --abandon")
+		if !strings.Contains(first, "provision cluster restore weir") || advisesResume {
 			t.Errorf("the restore must come first, and no resume be advised:\n%s", r.out)
 		}
 	}

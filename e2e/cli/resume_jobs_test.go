@@ -109,7 +109,7 @@ func TestI24ThePrintedCommandsContinueOrEndARolloutThatResumeCannot(t *testing.T
 	s := faulty(t, func(m *fleet.Machine) { m.Faults.BrokenVersion = broken })
 	runPrinted := func(r result, more ...string) result {
 		t.Helper()
-		printed := regexp.MustCompile("`provision (upgrade [^`]*)`").FindStringSubmatch(r.err)
+		printed := regexp.MustCompile("`provision (upgrade [^`]*|resume [^`]*--abandon[^`]*)`").FindStringSubmatch(r.err)
 		if printed == nil {
 			t.Fatalf("no command was printed: %+v", r)
 		}

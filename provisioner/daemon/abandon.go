@@ -71,10 +71,11 @@ func (d *Daemon) giveUpOrder(ctx context.Context, cluster string, j record.OpenJ
 	return nil
 }
 
+// endOwedHooks leaves them to the leader of the site, if that is another controller.
 func (d *Daemon) endOwedHooks(cluster string) error {
-	l, err := d.leadership.leader()
-	if err != nil {
-		return err
+	l, _ := d.leadership.current()
+	if l == nil {
+		return nil
 	}
 	return d.rollouts.endRemovalHooks(l, cluster)
 }

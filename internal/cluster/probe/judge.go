@@ -9,7 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
-	"github.com/talos-provision/provision/internal/jobs/commandline"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -168,7 +168,7 @@ func (n *node) healthWithoutAnswer(found []verdict.Finding, power reading, blind
 func (n *node) completeHint(h web.NodeHealth) string {
 	isSilent := h.Reason == reasonPoweredOff || h.Reason == reasonNoAnswer
 	if isSilent && n.mayBeWiped() {
-		finish := commandline.OfInstall(web.RunRequest{Cluster: n.Cluster, Nodes: n.Name, Reinstall: n.Name})
+		finish := wording.Command("provision", "install", "--cluster", n.Cluster, "--node", n.Name, "--reinstall", n.Name)
 		return "the unfinished reinstallation " + n.record.Run + " has told it to wipe its system disk: unless it has run since, install it with `" + finish + "`"
 	}
 	hint := strings.ReplaceAll(h.Hint, " NODE", " "+n.Name+" --cluster "+n.Cluster)
