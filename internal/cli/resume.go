@@ -30,7 +30,7 @@ if that plan has more than was approved before. A config that a node has rolled 
 again. An installation, a removal, a wipe or an etcd restore is planned again with its
 flags, and always needs a confirmation. If another job or a suspension has come since,
 resume leaves it alone, and prints the command that continues it.
---abandon gives up a job of any kind. status shows the open jobs, each with that command.
+--abandon gives up any job but a rotation. status shows each open job and how to end it.
 A daemon fetches first. resume refuses while it rejects a commit, or lacks your edits.
 
 If the inventory no longer asks for the rollout, resume ends it instead. Healthy nodes
