@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/condition"
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/jobs/rotate"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -52,13 +53,14 @@ func (d *Daemon) adviseWithdrawn(c *web.Condition) error {
 	return err
 }
 
-// UnfinishedRotations returns how far the rotations of secrets have come, by the names of the current inventory. It reads no secret.
+// UnfinishedRotations returns how far the rotations of secrets have come, by the names of the current inventory. It decrypts nothing.
 func (d *Daemon) UnfinishedRotations(context.Context) (map[string]*record.Rotation, error) {
-	records, err := d.registry(d.inventory.newestGeneration()).All()
+	g := d.inventory.newestGeneration()
+	records, err := d.registry(g).All()
 	unfinished := map[string]*record.Rotation{}
 	for name, c := range records {
-		if c.Rotation != nil {
-			unfinished[name] = c.Rotation
+		if progress := rotate.FindUnfinished(c, g.Folder); progress != nil {
+			unfinished[name] = progress
 		}
 	}
 	return unfinished, err

@@ -14,11 +14,15 @@ func unfinishedRotation(f Facts) []web.Blocker {
 		return nil
 	}
 	b := web.Blocker{Reason: f.Rotation.Pass, Message: verdict.DescribeRotation(f.Rotation.Pass), Since: f.lastChange(), Command: f.rotateCommand()}
-	if f.Rotation.Done {
-		b.Message = "a rotation of its secrets has finished " + rotation.Pass(f.Rotation.Pass).Describe() + ", and waits for the next"
+	pass := rotation.Pass(f.Rotation.Pass)
+	switch {
+	case f.Rotation.Done && pass == rotation.Drop:
+		b.Message = "a rotation of its secrets has finished its last pass, but the secrets bundle still has the old secrets"
+	case f.Rotation.Done:
+		b.Message = "a rotation of its secrets has finished " + pass.Describe() + ", and waits for the next"
 	}
 	if f.Inventory.Commit != nil {
-		b.Hint = "if the command is waiting, commit and push the secrets bundle; otherwise run it in an up-to-date clone"
+		b.Hint = "if the command is waiting or has finished, commit and push the secrets bundle; otherwise run it in an up-to-date clone"
 	}
 	b.Hint = joinHints(b.Hint, f.offerRevert())
 	return []web.Blocker{b}

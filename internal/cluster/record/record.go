@@ -58,6 +58,14 @@ type Cluster struct {
 	Rotation *Rotation `json:"rotation,omitempty"`
 	// Rotated is the stage of that last pass.
 	Rotated string `json:"rotated,omitempty"`
+	// RotatedBundle is the secrets bundle as that pass has read it. The rotation ends when the operator's command replaces it.
+	RotatedBundle *FileVersion `json:"rotatedBundle,omitempty"`
+}
+
+// FileVersion identifies the content of a file. Path begins in the inventory's folder, unless it is absolute.
+type FileVersion struct {
+	Path   string `json:"path"`
+	Digest string `json:"digest"`
 }
 
 // Rotation is how far a pass has come in the cluster. The secrets bundle says which pass is wanted.

@@ -20,7 +20,9 @@ import (
 
 // Pass is the pass that a bundle is in. It implements upgrade.Rotation.
 type Pass struct {
-	Bundle   *rotation.Bundle
+	Bundle *rotation.Bundle
+	// File is where Bundle is stored, or nil.
+	File     *record.FileVersion
 	Cluster  *live.Cluster
 	Members  func(context.Context) ([]upgrade.Member, error)
 	Timeouts upgrade.Timeouts
@@ -52,8 +54,11 @@ func (p *Pass) update(change func(*record.Rotation)) error {
 	_, err := p.Cluster.Registry().Update(p.Cluster.Name, func(c *record.Cluster) {
 		now := p.progressIn(*c)
 		change(&now)
-		if c.Rotation = &now; now.Done && p.state().Pass == rotation.Drop {
-			c.Rotation, c.Rotated = nil, now.Stage
+		c.Rotation = &now
+		if now.Done && p.state().Pass == rotation.Drop {
+			c.Rotation = nil
+			c.Rotated = now.Stage
+			c.RotatedBundle = p.File
 		}
 	})
 	return err

@@ -14,8 +14,10 @@ func (u *Upgrade) newRotation(timeouts upgrade.Timeouts) *rotate.Pass {
 		if !n.GeneratesConfig() {
 			continue
 		}
-		if bundle, _ := u.source(u.Inventory).Bundle(n); bundle != nil && bundle.Rotation != nil {
-			return &rotate.Pass{Bundle: bundle, Cluster: u.live, Members: u.listMembers, Timeouts: timeouts}
+		source := u.source(u.Inventory)
+		file := rotate.IdentifyBundle(source, n) // first, so that it is never newer than the pass
+		if bundle, _ := source.Bundle(n); bundle != nil && bundle.Rotation != nil {
+			return &rotate.Pass{Bundle: bundle, File: file, Cluster: u.live, Members: u.listMembers, Timeouts: timeouts}
 		}
 		break
 	}

@@ -1,0 +1,34 @@
+package rotate
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/config/rotation"
+)
+
+func TestI29ARotationIsUnfinishedUntilItsBundleIsRewritten(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	writeBundle := func(content string) {
+		if err := os.WriteFile(filepath.Join(folder, "secrets.yaml"), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	writeBundle("in the last pass")
+	verified := record.Cluster{Rotated: "0a0b0c0d-drop", RotatedBundle: readVersion(folder, "secrets.yaml")}
+
+	want := record.Rotation{Stage: verified.Rotated, Pass: string(rotation.Drop), Done: true}
+	if got := FindUnfinished(verified, folder); got == nil || *got != want {
+		t.Errorf("before the bundle is rewritten: got %+v, want %+v", got, want)
+	}
+	if got := FindUnfinished(verified, t.TempDir()); got != nil {
+		t.Errorf("in a folder without the bundle: got %+v", got)
+	}
+	writeBundle("finished")
+	if got := FindUnfinished(verified, folder); got != nil {
+		t.Errorf("after the bundle is rewritten: got %+v", got)
+	}
+}
