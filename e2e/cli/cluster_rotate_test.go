@@ -248,7 +248,12 @@ func TestARotationIsTakenBackFromItsFirstTwoPasses(t *testing.T) {
 	for _, pass := range []rotation.Pass{rotation.Accept, rotation.Use} {
 		s.killIn(pass, "node-02")
 		made := s.newValues()
-		s.rotate(exitDone, "--revert")
+		printed := printedCommands(s.upgradeSite.provision("status").out)
+		revert := slices.IndexFunc(printed, func(args []string) bool { return slices.Contains(args, "--revert") })
+		if revert < 0 {
+			t.Fatalf("status offers no way back: %q", printed)
+		}
+		provision(t, append(printed[revert], "--yes", "--config", s.ConfigFile())...).says(t, exitDone)
 		s.wantOnly(s.first, made)
 	}
 }

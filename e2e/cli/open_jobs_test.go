@@ -226,14 +226,22 @@ func (j *interruptedJob) awaitDaemon() {
 	if j.daemon == nil {
 		return
 	}
-	j.daemon.stays("nothing", func() bool { return true })
-	j.daemon.until("the end of its jobs", func() bool {
+	j.daemon.stays("nothing", slowly(func() bool { return true }))
+	j.daemon.until("the end of its jobs", slowly(func() bool {
 		jobs, err := j.daemon.Jobs(j.t.Context(), "prod")
 		rollouts, errRollouts := j.daemon.Upgrades(j.t.Context())
 		isWaiting := slices.ContainsFunc(rollouts, func(u web.UpgradeInfo) bool { return u.Waits != "" || u.Active })
 		isActive := slices.ContainsFunc(jobs, func(job web.Job) bool { return job.Active })
 		return err == nil && errRollouts == nil && !isWaiting && !isActive
-	})
+	}))
+}
+
+// slowly spaces out a poll. A sweep has hundreds of waits for a timeout, which would otherwise take most of its processor time.
+func slowly(holds func() bool) func() bool {
+	return func() bool {
+		time.Sleep(400 * time.Millisecond)
+		return holds()
+	}
 }
 
 func (j *interruptedJob) provisionAt(input string, args ...string) result {
@@ -274,7 +282,7 @@ func (j *interruptedJob) runAdvised(command string) result {
 // followAdvice repeats a command that is refused, because a node may still be booting, and the Lease of a killed job expires.
 func (j *interruptedJob) followAdvice() {
 	j.t.Helper()
-	j.eventually("the end of the job", func() bool {
+	j.eventually("the end of the job", slowly(func() bool {
 		blockers := j.findJobBlockers()
 		switch {
 		case len(blockers) > 0:
@@ -288,7 +296,7 @@ func (j *interruptedJob) followAdvice() {
 			return true
 		}
 		return false
-	})
+	}))
 }
 
 // rebootControlPlane is an unrelated job, which the open one may refuse.
@@ -303,7 +311,7 @@ func (j *interruptedJob) giveUpAndOrderAgain() {
 	if len(blockers) == 0 || blockers[0].Run == "" {
 		return
 	}
-	j.eventually("the job to be given up", func() bool { return j.provision("resume", "--abandon", blockers[0].Run).status == exitDone })
+	j.eventually("the job to be given up", slowly(func() bool { return j.provision("resume", "--abandon", blockers[0].Run).status == exitDone }))
 	before := len(j.readHistory())
 	j.provision(append([]string{"resume", "--yes"}, j.flags...)...).says(j.t, exitDone)
 	if left := j.findJobBlockers(); len(left) > 0 || len(j.readHistory()) != before {
@@ -311,7 +319,7 @@ func (j *interruptedJob) giveUpAndOrderAgain() {
 	}
 	j.wantNothingRunning()
 	j.reordered = true
-	j.eventually("the new order", func() bool { return j.provision(j.order()...).status != exitRefused })
+	j.eventually("the new order", slowly(func() bool { return j.provision(j.order()...).status != exitRefused }))
 	j.awaitDaemon()
 }
 
