@@ -232,7 +232,10 @@ func (w *world) judgeGuards(m *machine, c circumstances) {
 	} else if ready && !o.noDrain && !w.givesUpEtcd(o) {
 		w.blame(m, "I17: it was taken away with its pods")
 	}
-	g.taken[m] = taking{by: o, generation: m.generation, counts: !m.controlPlane || !c.dataLoss}
+	// maxUnavailable limits the loss of working nodes. A new one that still waits for its cluster has never had a pod.
+	hasWorked := m.system.config == nil || m.system.hasJoined || cluster.quorate()
+	mayLoseData := m.controlPlane && c.dataLoss
+	g.taken[m] = taking{by: o, generation: m.generation, counts: hasWorked && !mayLoseData}
 	if away := g.away(m); len(away) > g.maxUnavailable {
 		w.blame(m, "I17: %v are away at once, and maxUnavailable is %d", away, g.maxUnavailable)
 	}

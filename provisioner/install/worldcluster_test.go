@@ -80,6 +80,11 @@ func (w *world) join() {
 			w.admit(m)
 		}
 	}
+	for _, m := range w.machines {
+		if m.talos == configuredNow && w.clusterOf(m).quorate() {
+			m.system.hasJoined = true
+		}
+	}
 }
 
 // runInstallation ends a boot with the config on the disk. An empty version is that on the disk. The

@@ -25,6 +25,8 @@ type installation struct {
 	version, disk              string
 	member                     uint64 // the etcd member whose data it has, or 0
 	config                     []byte // nil unless the program has sent it
+	// hasJoined means that it has run while its cluster had a quorum.
+	hasJoined bool
 }
 
 // addVolume makes a partition.
