@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/util/release"
 )
 
 // talosMinor describes a minor version of Talos.
@@ -40,23 +41,23 @@ func supportedRange() string {
 	return fmt.Sprintf("v1.%d to v1.%d", talosMinors[0].minor, talosMinors[len(talosMinors)-1].minor)
 }
 
-var versionPattern = regexp.MustCompile(`^v(0|[1-9][0-9]*)\.(0|[1-9][0-9]*)\.(?:0|[1-9][0-9]*)(?:-[0-9A-Za-z.-]+)?$`)
+// parseTalosVersion only accepts the spelling of Talos' tags, because the version becomes a part of URLs and images.
+func parseTalosVersion(version string) (_ release.Number, valid bool) {
+	number, valid := release.Parse(version)
+	return number, valid && strings.HasPrefix(version, "v") && number.Build == ""
+}
 
 func talosMinorOf(version string) (talosMinor, bool) {
-	m := versionPattern.FindStringSubmatch(version)
-	if m == nil || m[1] != "1" {
-		return talosMinor{}, false
-	}
-	minor, err := strconv.Atoi(m[2])
-	i := slices.IndexFunc(talosMinors, func(t talosMinor) bool { return t.minor == minor })
-	if err != nil || i < 0 {
+	number, valid := parseTalosVersion(version)
+	i := slices.IndexFunc(talosMinors, func(t talosMinor) bool { return t.minor == number.Minor })
+	if !valid || number.Major != 1 || i < 0 {
 		return talosMinor{}, false
 	}
 	return talosMinors[i], true
 }
 
 func checkTalosVersion(v string) *problem {
-	if !versionPattern.MatchString(v) {
+	if _, valid := parseTalosVersion(v); !valid {
 		return wrong(RuleVersion, "use a value like v1.14.1", "%q is not a Talos version", v)
 	}
 	if _, supported := talosMinorOf(v); !supported {

@@ -2,8 +2,8 @@ package machineconfig
 
 import (
 	"fmt"
-	"regexp"
-	"strconv"
+
+	"github.com/talos-provision/provision/internal/util/release"
 )
 
 // kubernetes has the version of Kubernetes for new clusters with a minor version of Talos. It is the default of a
@@ -18,22 +18,9 @@ var kubernetesOf = []kubernetes{{9, "1.32.3"}, {10, "1.33.4"}, {11, "1.34.1"}, {
 // version is major, minor and patch.
 type version [3]int
 
-var versionPattern = regexp.MustCompile(`^v?(\d{1,6})\.(\d{1,6})\.(\d{1,6})(?:[-+][0-9A-Za-z.+-]+)?$`)
-
 func parseVersion(s string) (version, bool) {
-	m := versionPattern.FindStringSubmatch(s)
-	if m == nil {
-		return version{}, false
-	}
-	var v version
-	for i := range v {
-		n, err := strconv.Atoi(m[i+1])
-		if err != nil {
-			return version{}, false
-		}
-		v[i] = n
-	}
-	return v, true
+	number, valid := release.Parse(s)
+	return version{number.Major, number.Minor, number.Patch}, valid
 }
 
 func (v version) less(other version) bool {

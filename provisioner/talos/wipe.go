@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/storage"
+
+	"github.com/talos-provision/provision/internal/util/release"
 )
 
 const (
@@ -27,8 +29,8 @@ func WipesInMaintenance(version string) bool {
 
 // minorOf returns 14 for "v1.14.1".
 func minorOf(version string) (minor int, known bool) {
-	_, err := fmt.Sscanf(version, "v1.%d.", &minor)
-	return minor, err == nil
+	number, valid := release.Parse(version)
+	return number.Minor, valid && number.Major == 1
 }
 
 // WipeVolumes wipes volumes of a node in maintenance mode, and drops their partitions. It returns

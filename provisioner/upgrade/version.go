@@ -3,11 +3,11 @@ package upgrade
 import (
 	"cmp"
 	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/blang/semver/v4"
+
+	"github.com/talos-provision/provision/internal/util/release"
 )
 
 // Version is a release of Talos or Kubernetes. As text and in JSON, it looks like v1.14.1 or v1.14.0-rc.1.
@@ -17,20 +17,13 @@ type Version struct {
 	Pre string
 }
 
-var versionPattern = regexp.MustCompile(`^v?([1-9]\d{0,5})\.(0|[1-9]\d{0,5})\.(0|[1-9]\d{0,5})(?:-([0-9A-Za-z.-]{1,64}))?(?:\+[0-9A-Za-z.-]{1,64})?$`)
-
 // ParseVersion reads a version. The "v" is optional, and a part after "+" is ignored.
 func ParseVersion(s string) (Version, error) {
-	m := versionPattern.FindStringSubmatch(s)
-	if m == nil {
+	n, valid := release.Parse(s)
+	if !valid || n.Major == 0 {
 		return Version{}, fmt.Errorf("%q is not a valid Talos version; use a value such as v1.14.1", s)
 	}
-	var n [3]int
-	for i := range n {
-		// The pattern allows six digits, which always fit.
-		n[i], _ = strconv.Atoi(m[i+1])
-	}
-	return Version{Major: n[0], Minor: n[1], Patch: n[2], Pre: m[4]}, nil
+	return Version{Major: n.Major, Minor: n.Minor, Patch: n.Patch, Pre: n.Pre}, nil
 }
 
 // String returns the version like a tag. It is empty for the zero Version.
