@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -40,12 +43,16 @@ const bmcParallel = 32
 func checkBMCs(ctx context.Context, h *host) []Finding {
 	var mu sync.Mutex
 	var bad []Finding
+	var answers atomic.Bool
 	var group errgroup.Group
 	group.SetLimit(bmcParallel)
 	targets := once(withConfigs(h.BMCs))
 	for _, b := range targets {
 		group.Go(func() error {
-			if f, good := h.reach(ctx, b); !good {
+			if f, err := h.reach(ctx, b); err != nil {
+				if !isNetworkFault(err) {
+					answers.Store(true)
+				}
 				mu.Lock()
 				defer mu.Unlock()
 				bad = append(bad, f)
@@ -60,9 +67,18 @@ func checkBMCs(ctx context.Context, h *host) []Finding {
 	}
 	summary := ok("", fmt.Sprintf("%d of %d BMCs can be reached", len(targets)-len(bad), len(targets)))
 	if len(targets) > 1 && len(bad) == len(targets) {
-		summary = fail("", summary.Message+": "+subjectsOf(bad), "check that this host has a route to the BMCs' network, and that TCP 443 is open")
+		hint := "check that this host has a route to the BMCs' network, and that TCP 443 is open"
+		if answers.Load() {
+			hint = "the network is not the only cause: see the hint for each BMC"
+		}
+		summary = fail("", summary.Message+": "+subjectsOf(bad), hint)
 	}
 	return append([]Finding{summary}, bad...)
+}
+
+func isNetworkFault(err error) bool {
+	_, failedOnSocket := errors.AsType[*net.OpError](err)
+	return failedOnSocket || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // subjectsOf lists the subjects of findings, as many as fit on a line.
@@ -90,8 +106,8 @@ func once(all []BMC) []BMC {
 }
 
 // reach makes the first request of a run with the same TLS settings. It reads the root document,
-// which needs no account. good is false if a run could not use this BMC.
-func (h *host) reach(ctx context.Context, b BMC) (f Finding, good bool) {
+// which needs no account. It fails if a job could not use this BMC.
+func (h *host) reach(ctx context.Context, b BMC) (Finding, error) {
 	subject := b.Node + " " + b.Config.Address
 	limit := max(h.ConnectTime, b.Config.Timeouts.Dial)                 // bmc.timeout may raise it
 	b.Config.Timeouts = bmc.Timeouts{Dial: limit, Operation: 2 * limit} // the request has the shorter limit, because its error says more
@@ -99,12 +115,12 @@ func (h *host) reach(ctx context.Context, b BMC) (f Finding, good bool) {
 	clock, err := h.Pool.Reach(ctx, b.Config)
 	if err != nil {
 		if told, ok := errors.AsType[*bmc.Error](err); ok {
-			return fail(subject, told.Err.Error(), cmp.Or(told.Hint, "check the BMC's own log; a BMC reset often helps")), false
+			return fail(subject, told.Err.Error(), cmp.Or(told.Hint, "check the BMC's own log; a BMC reset often helps")), err
 		}
-		return fail(strings.TrimSpace(b.Node), err.Error(), "fix this BMC's entry in the inventory"), false
+		return fail(strings.TrimSpace(b.Node), err.Error(), "fix this BMC's entry in the inventory"), err
 	}
 	if !clock.IsZero() {
 		h.sample("the BMC of "+b.Node, asked, h.Now(), clock.Format(http.TimeFormat), false)
 	}
-	return Finding{}, true
+	return Finding{}, nil
 }

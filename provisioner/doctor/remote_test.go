@@ -134,6 +134,14 @@ func TestEveryBMCIsReachedAndItsCertificateJudged(t *testing.T) {
 			t.Errorf("found %+v", found)
 		}
 	})
+	t.Run("none is trusted", func(t *testing.T) {
+		t.Parallel()
+		untrusted := checkBMCs(t.Context(), newHost(Options{BMCs: []BMC{{Node: "c/n1", Config: bmc.Config{Address: server.URL}}, {Node: "c/n2", Config: bmc.Config{Address: host}}}}))
+		silent := checkBMCs(t.Context(), newHost(Options{BMCs: []BMC{{Node: "c/n1", Config: bmc.Config{Address: closedPort(t)}}, {Node: "c/n2", Config: bmc.Config{Address: closedPort(t)}}}}))
+		if untrusted[0].Result != Fail || untrusted[0].Hint == silent[0].Hint {
+			t.Errorf("certificates get the hint for a missing route: %+v", untrusted[0])
+		}
+	})
 	t.Run("no BMCs", func(t *testing.T) {
 		t.Parallel()
 		if found := checkBMCs(t.Context(), newHost(Options{})); len(found) != 0 {
