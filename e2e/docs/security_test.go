@@ -109,11 +109,11 @@ var proofs = map[string][]string{
 		"TestNothingOfAMachineConfigIsReturned",
 		"TestI9NoTokenAndNoSecretIsLoggedWhenAConfigIsFetched",
 	},
-	"A controller that lost leadership": {"TestAControllerThatLostItsSessionIsFencedOff"},
-	"Symlinks in the state directory":   {"TestOnlyTheProgramsOwnFilesGoToTheOwnerOfTheirFolder"},
-	"Dependencies":                      {"TestOnlyModulesWithAnAllowedLicencePass"},
-	"A known vulnerability":             {"TestACalledVulnerabilityFails", "TestTheStandardLibraryIsToldOfAndFailsARelease"},
-	"Talos images":                      {"TestARedirectFromHTTPSToHTTPIsRefused", "TestADamagedFileIsNeverServed"},
+	"A daemon that lost leadership":   {"TestAControllerThatLostItsSessionIsFencedOff"},
+	"Symlinks in the state directory": {"TestOnlyTheProgramsOwnFilesGoToTheOwnerOfTheirFolder"},
+	"Dependencies":                    {"TestOnlyModulesWithAnAllowedLicencePass"},
+	"A known vulnerability":           {"TestACalledVulnerabilityFails", "TestTheStandardLibraryIsToldOfAndFailsARelease"},
+	"Talos images":                    {"TestARedirectFromHTTPSToHTTPIsRefused", "TestADamagedFileIsNeverServed"},
 }
 
 // A claim about what an attacker can do needs a test, and a test that was renamed or taken away proves nothing.

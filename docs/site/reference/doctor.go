@@ -14,7 +14,7 @@ const doctorPage = `# Doctor checks
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
 ` + "`provision doctor`" + ` runs these read-only checks. Their names are a stable interface for scripts. The
-result ` + "`fail`" + ` means that a run would fail, and ` + "`warn`" + ` that it may work. Both come with a hint.
+result ` + "`fail`" + ` means that an installation would fail, and ` + "`warn`" + ` that it may work. Both come with a hint.
 
 | check | verifies that |
 | --- | --- |
@@ -29,17 +29,17 @@ func questions() map[string]string {
 		"bmc":             "every BMC responds",
 		"cache":           "the boot file cache is writable and has free space",
 		"clock":           "this host's clock is in sync with the Image Factory and the BMCs",
-		"configuration":   "provision.yaml is valid for both a run and the daemon",
+		"configuration":   "provision.yaml is valid for both a command and the daemon",
 		"dhcp":            "the presence or absence of other DHCP servers matches `dhcp.mode`",
 		"factory":         "the Image Factory is reachable and has the nodes' images",
 		"interface":       "the network interface is up, has a link, and has an MTU that firmware can use",
 		"inventory":       "the inventory is readable and valid",
 		"ipxe":            "the required iPXE binaries are present and usable",
-		"machine configs": "the nodes' machine configs can be generated, as at the start of a run",
+		"machine configs": "the nodes' machine configs can be generated, as at the start of an installation",
 		"ports":           "no other process is using the boot services' UDP or TCP ports",
 		"power driver":    "the programs of each power driver are installed",
 		"range":           "the DHCP ranges have enough free addresses for the nodes",
-		"rights":          "the current user has the privileges that a run needs",
+		"rights":          "the current user has the privileges that an installation needs",
 		"secrets":         "secret files are not readable by other users",
 		"state":           "the state directory is writable and has free space",
 	}

@@ -43,7 +43,7 @@ The admin API adds ` + "`seq`" + `, the event's sequence number. Use it to [resu
 
 ## Installation states
 
-States are listed in lifecycle order. ` + "`Failed`, `Held`" + ` and the run's target state are terminal.
+States are listed in lifecycle order. ` + "`Failed`, `Held`" + ` and the job's target state are terminal.
 See also the [state transitions](moves.md).
 
 | state | meaning |
@@ -93,7 +93,7 @@ These values are logged as ` + "`kind=`" + `. Problems affecting a node that is 
 func meanings() map[string]string {
 	return map[string]string{
 		"time":        "when the event occurred",
-		"run":         "the run that produced the event",
+		"run":         "the job that produced the event",
 		"cluster":     "the node's cluster",
 		"node":        "the node's name in the inventory",
 		"state":       "the new state",

@@ -16,7 +16,7 @@ how a rollout works.
 
 ## Reasons
 
-A rollout plan reports a code for each problem. If it blocks the run, nothing starts. If it blocks a node, the other
+A rollout plan reports a code for each problem. If it blocks the job, nothing starts. If it blocks a node, the other
 nodes continue, and the exit status is 3. A [removal](../nodes.md#remove-a-node) has additional reasons, explained in its plan.
 
 | reason | blocks | meaning | fix |
@@ -39,7 +39,7 @@ func rollouts(root string) ([]byte, error) {
 	if err := errors.Join(errReasons, errVerdicts); err != nil {
 		return nil, err
 	}
-	scopes := map[upgrade.Scope]string{upgrade.ScopeRun: "the run", upgrade.ScopeNode: "the node", upgrade.ScopeNote: "nothing"}
+	scopes := map[upgrade.Scope]string{upgrade.ScopeRun: "the job", upgrade.ScopeNode: "the node", upgrade.ScopeNote: "nothing"}
 	blocks := map[string]string{}
 	for i, reason := range reasons {
 		finding := upgrade.Find(upgrade.Code(reason.Value), "", "")
