@@ -65,7 +65,7 @@ func TestEveryCommandOfTheDocumentationHasAProof(t *testing.T) {
 func TestEveryCommandOfTheDocumentationWorks(t *testing.T) {
 	t.Parallel()
 	needs.E2E(t, "provisions a fleet for each page")
-	for _, program := range []string{"bash", "dnsmasq", "wget"} {
+	for _, program := range []string{"bash", "curl", "dnsmasq", "jq", "wget"} {
 		needs.Program(t, program)
 	}
 	proven := &tally{count: map[string]int{}}
@@ -106,6 +106,8 @@ func executeAll(t *testing.T, scope string, todo []userdocs.Command, proven *tal
 		}
 	}
 	w.shell("[ ! -e fleetsim.pid ] || kill $(cat fleetsim.pid)")
+	// The daemon must have left the state before its folder is removed.
+	w.shell("[ ! -e daemon.pid ] || { kill $(cat daemon.pid) && while grep -qs '^State:.[^Z]' /proc/$(cat daemon.pid)/status; do sleep 0.1; done; }")
 }
 
 // execute runs one command as its rule says, and checks the result.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/internal/testutil/userdocs"
@@ -22,7 +23,10 @@ type setting struct {
 
 const (
 	install = "provision install --cluster k8s-prod"
-	backup  = install + " && provision state backup provision.backup && mkdir -p etc"
+	// serve leaves a daemon running, which executeAll ends.
+	serve = `provision serve >daemon.log 2>&1 & echo $! >daemon.pid
+curl -sf --retry 300 --retry-delay 1 --retry-all-errors --unix-socket state/run.sock http://localhost/readyz || ! cat daemon.log`
+	backup = install + " && provision state backup provision.backup && mkdir -p etc"
 
 	firstAddress = `$(sed -n 's/^ip: //p' nodes/k8s-prod/node-01.yaml)`
 	// laidOut leaves the directory as the README does: with generated configs, and nodes that run them.
@@ -62,6 +66,7 @@ var settings = map[string]setting{
 	"docs/reference/node-lifecycle.md#move-a-cluster-to-another-subnet": {fleet: running},
 	"docs/nodes.md#reinstall-a-node":                                    {fleet: withAPI(running)},
 	"docs/reference/node-lifecycle.md#wipe-data-disks":                  {fleet: withUsedDisks(withAPI(running))},
+	"docs/reference/api.md":                                             {fleet: stuckInPOST(fresh), before: serve},
 	"docs/reference/daemon.md":                                          {fleet: fresh, before: backup},
 	"docs/upgrades.md":                                                  {fleet: outdated, before: "sed -i s/v1.12.12/v1.14.1/ nodes/_defaults.yaml"},
 	"docs/reference/boot.md#air-gapped-installation":                    {fleet: fresh, before: "provision assets list --cluster k8s-prod --urls >urls.txt && mkdir carry && cd carry && wget -q -x -nH --cut-dirs=1 -i ../urls.txt"},
@@ -91,6 +96,12 @@ func configured(c fleet.Config) fleet.Config {
 
 func withAPI(c fleet.Config) fleet.Config {
 	c.Kubernetes = true
+	return c
+}
+
+// stuckInPOST keeps an installation active until it is stopped.
+func stuckInPOST(c fleet.Config) fleet.Config {
+	c.POST, c.BootTimeout = time.Hour, time.Hour
 	return c
 }
 

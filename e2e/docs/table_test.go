@@ -1,5 +1,8 @@
 package docs
 
+// withFunction runs a command after the shell function that api.md defines.
+const withFunction = `. ./api.sh && ${0}`
+
 // rules are the proofs of all commands. Questions are answered with "yes".
 var rules = []rule{
 	// The reference is generated from the program, with examples for each command. The program must
@@ -171,6 +174,18 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	{match: re(`mkdir -p /srv/tftp`), way: executed},
 	{match: re(`cp ipxe/.* /srv/tftp/|chmod a\+r /srv/tftp/\*`), way: executed},
 	{match: re(`dnsmasq --conf-file=dnsmasq\.conf --keep-in-foreground --log-facility=-`), way: elsewhere, by: "TestRenderedFilesBootNodesByDNSMasq"},
+
+	// The admin API. Each line has a shell of its own, so the function is kept in a file. The socket gets a short path.
+	{page: "docs/reference/api.md", match: re(`(api\(\) .*)/var/lib/provision(.*)`), way: executed, as: `${1}state${2}; declare -f api >api.sh`},
+	{page: "docs/reference/api.md", match: re(`api 'conditions.*`), way: executed, as: withFunction, says: `"cluster":"k8s-prod"`},
+	{page: "docs/reference/api.md", match: re(`api runs --json '.*`), way: executed, as: withFunction, status: 22},
+	{page: "docs/reference/api.md", match: re(`jq \.plan .*`), way: executed, says: `node-04`},
+	{page: "docs/reference/api.md", match: re(`api 'jobs.*`), way: executed, as: withFunction, says: `"outcome":"running"`},
+	{page: "docs/reference/api.md", match: re(`api "events\?follow.*`), way: executed, as: withFunction + ` | grep -m1 node-01`, says: `"seq":`},
+	{page: "docs/reference/api.md", match: re(`api \S+/resumption`), way: executed, as: withFunction, says: `"open":.*"install":\{`},
+	{page: "docs/reference/api.md", match: re(`api \S+/abandon .*`), way: executed, as: withFunction, after: `. ./api.sh && api clusters/k8s-prod/resumption | jq -e '.open == null'`},
+	{page: "docs/reference/api.md", match: re(`api \S+/resume .*`), way: executed, as: withFunction, says: `"cluster":"k8s-prod"`},
+	{page: "docs/reference/api.md", match: re(`api .*`), way: executed, as: withFunction},
 
 	// The state.
 	{match: re(`provision state check`), way: executed},

@@ -39,7 +39,7 @@ Timestamps are RFC 3339, in UTC. ` + "`progress`" + ` has these keys:
 | --- | --- | --- |
 {{ range .Progress }}| ` + "`{{ .Key }}`" + ` | {{ .Type }} | {{ .Comment }} |
 {{ end }}
-The admin API adds ` + "`seq`" + `, the event's sequence number. Use it to [resume a stream](api.md#get-apiv1events).
+The admin API adds ` + "`seq`" + `, the event's sequence number. Use it to [resume a stream](api.md#streams).
 
 ## Installation states
 
