@@ -79,7 +79,7 @@ nav:
   - migration.md
 - Change:
   - configs.md
-  - upgrades.md
+  - Upgrade Talos and Kubernetes: upgrades.md
   - workloads.md
   - storage.md
   - nodes.md
@@ -112,7 +112,7 @@ nav:
   - Jobs:
     - reference/safety.md
     - reference/installation.md
-    - reference/rollout-rules.md
+    - How rollouts work: reference/rollout-rules.md
     - reference/node-lifecycle.md
     - reference/backups.md
     - reference/secrets.md
@@ -133,12 +133,12 @@ nav:
     - reference/api.md
   - Codes and messages:
     - reference/events.md
-    - reference/rollouts.md
+    - Codes of refused and failed rollouts: reference/rollouts.md
     - reference/moves.md
     - reference/doctor.md
     - reference/console-messages.md
   - reference/security.md
-  - reference/upgrading.md
+  - Update the provision program: reference/upgrading.md
   - reference/comparison.md
 - Contributing:
   - contributing/architecture.md

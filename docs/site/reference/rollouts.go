@@ -7,12 +7,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-const rolloutsPage = `# Rollout reasons and verdicts
+const rolloutsPage = `# Codes of refused and failed rollouts
 
 <!-- Made from the code: UPDATE=1 go test ./docs/site/reference -->
 
-The codes in the first column of both tables are a stable interface for scripts. [Upgrades](../upgrades.md) describes
-how a rollout works.
+The codes in the first column of both tables are a stable interface for scripts. [How rollouts work](rollout-rules.md) describes
+the rules behind them.
 
 ## Reasons
 
