@@ -26,6 +26,9 @@ var rules = []rule{
 	{match: re(`sudo provision version`), way: executed},
 	{match: re(`sudo provision state backup before\.backup --config \S+`), way: executed},
 
+	// The real install runs, but this host has no user provision.
+	{page: "docs/operations.md", match: re(`age-keygen \| sudo install (.*) -o provision (\S+) (\S+)`), way: executed,
+		as: `age-keygen | /usr/bin/install ${1} ${2} ${3} && age-keygen -y ${3}`, says: `Public key: age1`},
 	{page: "docs/operations.md", match: re(`sudo (cp|chown|chmod|systemctl) .*|cd /etc/provision|sudo provision status`), way: elsewhere, by: "TestTheManualLeadsFromTheFolderOfInitToTheService"},
 
 	// Targets of the Makefile: make itself proves that they exist, and tests prove what they do.
@@ -64,6 +67,10 @@ var rules = []rule{
 	{page: "docs/secrets.md", match: re(`provision init --sops`), way: executed,
 		after: `grep -qF 'ENC[' bmc-password.sops.yaml && grep -qF 'ENC[' configs/k8s-prod/secrets.sops.yaml && ls .sops.yaml ~/.config/sops/age/keys.txt &&
 [ ! -e bmc-password ] && [ ! -e configs/k8s-prod/secrets.yaml ] && provision config diff --cluster k8s-prod`},
+	{page: "docs/secrets.md", match: re(`sops updatekeys --yes (\S+)`), way: executed,
+		before: `[ -e colleague.txt ] || { age-keygen -o colleague.txt && sed -i "s/age: .*/&,$(age-keygen -y colleague.txt)/" .sops.yaml; }`,
+		as:     `opens() { HOME=/nonexistent SOPS_AGE_KEY_FILE=colleague.txt sops decrypt ${1} >/dev/null; }; ! opens && ${0} && opens`,
+		after:  `provision config diff --cluster k8s-prod`},
 	{page: "docs/upgrades.md#add-a-system-extension", match: re(`provision upgrade --cluster k8s-prod`), way: executed,
 		as: `${0} --no-drain --running-kubernetes v1.34.0`, says: `4 upgraded, 0 failed`},
 	{page: "docs/configs.md", match: re(`provision config diff --cluster k8s-prod`), way: executed, status: 1},
