@@ -19,7 +19,7 @@ FUZZTIME  ?= 30s
 CACHE     ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/talos-provision
 LYCHEE    := PATH="$$PATH:$(CACHE)/lychee/bin" lychee --offline --include-fragments --no-progress
 # `make lint` runs vet.
-CACHED    := -vet=off -timeout 60m
+CACHED    := -vet=off -timeout 90m
 GOTEST    := -count=1 $(CACHED)
 # The compiler needs a fifth less time with this GOGC. TEST_RUN turns the test cache off where it is blind: see needs.NoCache.
 TESTRUN   := GOGC=400 TEST_RUN=$$$$-$$(date +%s) bash tools/progress.sh 30

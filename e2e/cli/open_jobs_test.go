@@ -236,6 +236,17 @@ func (j *interruptedJob) awaitDaemon() {
 	}))
 }
 
+// repeatUntil is for attempts that run a whole job, which takes minutes on a busy host.
+func (j *interruptedJob) repeatUntil(what string, attempt func() bool) {
+	j.t.Helper()
+	deadline := time.Now().Add(6 * time.Minute)
+	for !slowly(attempt)() {
+		if time.Now().After(deadline) {
+			j.t.Fatalf("waited in vain for %s", what)
+		}
+	}
+}
+
 // slowly spaces out a poll. A sweep has hundreds of waits for a timeout, which would otherwise take most of its processor time.
 func slowly(holds func() bool) func() bool {
 	return func() bool {
@@ -282,7 +293,7 @@ func (j *interruptedJob) runAdvised(command string) result {
 // followAdvice repeats a command that is refused, because a node may still be booting, and the Lease of a killed job expires.
 func (j *interruptedJob) followAdvice() {
 	j.t.Helper()
-	j.eventually("the end of the job", slowly(func() bool {
+	j.repeatUntil("the end of the job", func() bool {
 		blockers := j.findJobBlockers()
 		switch {
 		case len(blockers) > 0:
@@ -296,7 +307,7 @@ func (j *interruptedJob) followAdvice() {
 			return true
 		}
 		return false
-	}))
+	})
 }
 
 // rebootControlPlane is an unrelated job, which the open one may refuse.
@@ -304,14 +315,29 @@ func (j *interruptedJob) rebootControlPlane() {
 	j.provision("reboot", "--node", "node-01", "--no-drain", "--single-node", "--no-snapshot", "--gate-timeout", "5s", "--yes")
 }
 
+// findWayToGiveUp returns nil if there is none. Nodes may have the new secrets of a rotation, so that must be taken back.
+func (j *interruptedJob) findWayToGiveUp() []string {
+	j.t.Helper()
+	blockers := j.findJobBlockers()
+	offersRevert := slices.ContainsFunc(blockers, func(b web.Blocker) bool { return strings.Contains(b.Hint, " --revert`") })
+	switch {
+	case offersRevert:
+		return []string{"cluster", "rotate", "--revert", "--yes"}
+	case j.row.kind == kindRotation, len(blockers) == 0, blockers[0].Run == "":
+		return nil
+	}
+	return []string{"resume", "--abandon", blockers[0].Run}
+}
+
 // giveUpAndOrderAgain checks that a job that was given up stays so.
 func (j *interruptedJob) giveUpAndOrderAgain() {
 	j.t.Helper()
-	blockers := j.findJobBlockers()
-	if len(blockers) == 0 || blockers[0].Run == "" {
+	giveUp := j.findWayToGiveUp()
+	if giveUp == nil {
 		return
 	}
-	j.eventually("the job to be given up", slowly(func() bool { return j.provision("resume", "--abandon", blockers[0].Run).status == exitDone }))
+	j.repeatUntil("the job to be given up", func() bool { return j.provision(giveUp...).status == exitDone })
+	j.awaitDaemon()
 	before := len(j.readHistory())
 	j.provision(append([]string{"resume", "--yes"}, j.flags...)...).says(j.t, exitDone)
 	if left := j.findJobBlockers(); len(left) > 0 || len(j.readHistory()) != before {
@@ -319,7 +345,7 @@ func (j *interruptedJob) giveUpAndOrderAgain() {
 	}
 	j.wantNothingRunning()
 	j.reordered = true
-	j.eventually("the new order", slowly(func() bool { return j.provision(j.order()...).status != exitRefused }))
+	j.repeatUntil("the new order", func() bool { return j.provision(j.order()...).status != exitRefused })
 	j.awaitDaemon()
 }
 

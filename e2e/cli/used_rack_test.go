@@ -206,10 +206,10 @@ func TestI21ARemovalNamesTheDisksThatAnUnfinishedOneHasNotWiped(t *testing.T) {
 		m.WriteZeroes = func(context.Context, string) error { return syscall.EIO }
 	}})
 	s.remove("node-02", "--wipe-data-disks=zeroes", "--yes").says(t, exitFailed)
-	s.remove("node-02", "--yes").says(t, exitRefused, "--wipe-data-disks=zeroes", "resume --cluster prod --exclude node-02")
+	s.remove("node-02", "--yes").says(t, exitRefused, "--wipe-data-disks=zeroes", "resume --cluster prod --abandon")
 	s.provision("resume").says(t, exitRefused, "/dev/vdb", "--yes")
 	swapFiles(t, s.Fleet, "prod/node-02.yaml", "prod/node-03.yaml") // I11
-	s.provision("resume", "--yes").says(t, exitRefused, "another machine", "resume --cluster prod --exclude node-02")
+	s.provision("resume", "--yes").says(t, exitRefused, "another machine", "resume --cluster prod --abandon")
 	swapFiles(t, s.Fleet, "prod/node-02.yaml", "prod/node-03.yaml")
 	s.provision("resume", "--exclude", "node-02").says(t, exitDone)
 	s.remove("node-02", "--yes").says(t, exitDone, "warning: node-02: /dev/vdb", "--wipe-data-disks=zeroes")
