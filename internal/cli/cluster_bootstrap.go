@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -70,7 +71,7 @@ func (a *app) clusterBootstrap(ctx context.Context, steps []string) error {
 		if err != nil || ends {
 			return cmp.Or(err, planStatus(plan))
 		}
-		if err := s.confirm(ctx, plan); err != nil {
+		if err := s.confirm(ctx, plan, false); err != nil {
 			return err
 		}
 		request.Digest = answer.Digest
@@ -131,6 +132,6 @@ func stepRisks(p install.Plan) []risk {
 	return []risk{
 		{"These bootstrap steps WILL RUN in this order, as cluster-admin", stepLines(p, install.StepRun)},
 		{"These bootstrap steps CANNOT RUN", stepLines(p, install.StepFail)},
-		{"These bootstrap steps are left to `provision cluster bootstrap " + p.Cluster + "`", stepLines(p, install.StepSkip)},
+		{"These bootstrap steps are left to " + advice.Bootstrap.Of(p.Cluster).Inline(), stepLines(p, install.StepSkip)},
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"slices"
 	"strings"
@@ -216,6 +217,30 @@ func (s *session) examineConfigs(nodes []inventory.Node) []doctor.Finding {
 	return []doctor.Finding{finding}
 }
 
+// printDoctorHints prints each hint once, with its subjects. The table above has the errors.
+func printDoctorHints(w io.Writer, checks []doctor.Finding) {
+	type remedy struct {
+		result      doctor.Result
+		check, hint string
+	}
+	var remedies []remedy
+	subjects := map[remedy][]string{}
+	for _, f := range checks {
+		r := remedy{f.Result, f.Check, f.Hint}
+		if f.Hint != "" && subjects[r] == nil {
+			remedies = append(remedies, r)
+		}
+		subjects[r] = append(subjects[r], f.Subject)
+	}
+	for _, r := range remedies {
+		about := strings.TrimSpace(r.check + " " + subjects[r][0])
+		if more := len(subjects[r]) - 1; more > 0 {
+			about += fmt.Sprintf(" and %d more", more)
+		}
+		say(w, "\n%s: %s\n  -> %s\n", r.result, about, r.hint)
+	}
+}
+
 func (a *app) printReport(report doctorReport, asJSON bool) error {
 	if asJSON {
 		return a.printJSON(report)
@@ -226,11 +251,7 @@ func (a *app) printReport(report doctorReport, asJSON bool) error {
 	if err != nil {
 		return err
 	}
-	for _, f := range report.Checks {
-		if f.Hint != "" {
-			say(a.out, "\n%s: %s: %s\n  -> %s\n", f.Result, strings.TrimSpace(f.Check+" "+f.Subject), f.Message, f.Hint)
-		}
-	}
+	printDoctorHints(a.out, report.Checks)
 	conclusion := map[doctor.Result]string{
 		doctor.OK:   "ready",
 		doctor.Warn: "ready; review the warnings",

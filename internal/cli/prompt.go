@@ -15,7 +15,8 @@ import (
 )
 
 // confirm asks the person whether the machines of the plan may be power cycled and written to, and its bootstrap may run.
-func (s *session) confirm(ctx context.Context, plan install.Plan) error {
+// showsRisks means that they stand right above the question already.
+func (s *session) confirm(ctx context.Context, plan install.Plan, showsRisks bool) error {
 	cycled, installed := s.affected(plan)
 	cleaned := withDataWipe(plan)
 	machines := len(cycled) + len(installed) + len(byHand(plan)) + len(byDriver(plan)) + len(cleaned)
@@ -38,7 +39,9 @@ func (s *session) confirm(ctx context.Context, plan install.Plan) error {
 		}
 		return &statusError{exitRefused, what + ", and there is no terminal to confirm: pass --yes"}
 	}
-	printRisks(s.errOut, plan)
+	if !showsRisks {
+		printRisks(s.errOut, plan)
+	}
 	say(s.errOut, "\n")
 	if len(cycled) > 0 {
 		these := "This machine"

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/internal/util/dialonce"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -83,6 +84,9 @@ func (a *app) provision(ctx context.Context) error {
 func (s *session) install(ctx context.Context, request web.RunRequest) error {
 	f := s.flags
 	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Boots), read: s.choose, kubeconfig: f.kubeconfig}, func(ctx context.Context, d client) error {
+		if f.compares || f.dryRun {
+			ctx = dialonce.Remember(ctx)
+		}
 		answer, err := s.plan(ctx, d, request)
 		switch {
 		case err != nil:
@@ -109,7 +113,8 @@ func (s *session) runPlan(ctx context.Context, d client, request web.RunRequest,
 			return err
 		}
 	}
-	if err := s.confirm(ctx, answer.Plan); err != nil {
+	showsRisks := !s.asJSON && terminalOf(s.out) != nil && len(troublesOf(answer.Plan.Nodes)) == 0
+	if err := s.confirm(ctx, answer.Plan, showsRisks); err != nil {
 		return err
 	}
 	var records []store.Node

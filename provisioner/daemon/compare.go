@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/dialonce"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -74,6 +75,7 @@ type candidate struct {
 // All are of one generation, because a commit between two of them could change which one goes first.
 func (rc *reconciler) differences(ctx context.Context, g source.Generation, name string) (web.Comparison, []candidate) {
 	defer g.Pin()()
+	ctx = dialonce.Remember(ctx)
 	c := web.Comparison{Cluster: name, Time: time.Now().UTC(), Rollouts: []web.Rollout{}}
 	settings := rc.settings.get()
 	requests := cluster.Requests(g.Tree, name)

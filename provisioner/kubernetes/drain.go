@@ -166,7 +166,7 @@ func (e *DrainError) Error() string {
 	if len(e.Pods) == 0 {
 		return fmt.Sprintf("drain the node %s: %v", e.Node, e.Err)
 	}
-	text := fmt.Sprintf("drain the node %s: pods left: %s", e.Node, joinFirst(e.Pods, "; "))
+	text := fmt.Sprintf("pods left on %s: %s", e.Node, joinFirst(e.Pods, "; "))
 	switch i := slices.IndexFunc(e.Pods, func(b Blocker) bool { return b.Budget != "" }); {
 	case i < 0:
 		return text

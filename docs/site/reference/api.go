@@ -39,7 +39,7 @@ func API(root string) ([]byte, error) {
 	if err := json.Unmarshal(raw, &document); err != nil {
 		return nil, fmt.Errorf("read the OpenAPI document: %w", err)
 	}
-	page = append(guide, routesMark+"\n| route | purpose |\n| --- | --- |\n"...)
+	page = slices.Concat(guide, []byte(routesMark+"\n| route | purpose |\n| --- | --- |\n"))
 	for _, path := range slices.Sorted(maps.Keys(document.Paths)) {
 		for _, method := range slices.Sorted(maps.Keys(document.Paths[path])) {
 			page = fmt.Appendf(page, "| `%s %s` | %s |\n", strings.ToUpper(method), path, purposeOf(document.Paths[path][method].Summary))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
@@ -90,7 +91,7 @@ func (n Node) Drain(ctx context.Context, timeout time.Duration, tell func(string
 		}
 		// The API may be unavailable for a moment, and must not shorten the time that the pods have.
 		if time.Until(deadline) <= n.Poll {
-			return "", fmt.Errorf("drain %s: %w", n.Name, err)
+			return "", err // it names the node
 		}
 		if err := clock.Sleep(ctx, n.Poll); err != nil {
 			return "", err
@@ -107,13 +108,13 @@ func (n Node) awaitDetached(ctx context.Context, deadline time.Time, tell func(s
 		message := "its pods are gone; waiting until these volumes are detached: " + strings.Join(volumes, ", ") + Until(deadline)
 		switch {
 		case err == nil && len(volumes) == 0:
-			return "drained", nil
+			return wording.Drained, nil
 		case errors.Is(err, ErrVolumesHidden):
-			return "drained; it is unknown whether its volumes are detached: " + err.Error(), nil
+			return wording.Drained + "; it is unknown whether its volumes are detached: " + err.Error(), nil
 		case time.Now().After(deadline) && err != nil:
-			return "", fmt.Errorf("drain %s: its pods are gone, but it is unknown whether their volumes are detached: %w", n.Name, err)
+			return "", fmt.Errorf("the pods of %s are gone, but it is unknown whether their volumes are detached: %w", n.Name, err)
 		case time.Now().After(deadline):
-			return "", fmt.Errorf("drain %s: its pods are gone, but these volumes are still attached: %s", n.Name, strings.Join(volumes, ", "))
+			return "", fmt.Errorf("the pods of %s are gone, but these volumes are still attached: %s", n.Name, strings.Join(volumes, ", "))
 		case err == nil && message != lastMessage:
 			lastMessage = message
 			if err := tell(message); err != nil {

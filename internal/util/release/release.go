@@ -20,7 +20,7 @@ type Number struct {
 // Parse reads a version such as v1.14.1 or 1.14.0-rc.1.
 func Parse(text string) (_ Number, valid bool) {
 	v, err := semver.Parse(strings.TrimPrefix(text, "v"))
-	if err != nil || max(v.Major, v.Minor, v.Patch) > largest {
+	if err != nil || v.Major > largest || v.Minor > largest || v.Patch > largest {
 		return Number{}, false
 	}
 	pre := make([]string, len(v.Pre))

@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// Drained begins the message of a finished drain. Released states have nothing else that tells it from a skipped one.
+const Drained = "drained"
+
 // plainWord matches a word that a shell takes as it is.
 var plainWord = regexp.MustCompile(`^[\w./:=@%+,-]+$`)
 

@@ -1,0 +1,43 @@
+// Package dialonce lets work that only reads wait once for an address that does not respond. A plan asks each node many
+// questions, and each would otherwise wait for its own timeout.
+package dialonce
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// longWait has room for a repeated SYN. A connection that fails sooner is cheap to try again, or had too little time.
+const longWait = 2 * time.Second
+
+type contextKey struct{}
+
+// Remember returns a context in which Dial remembers silent addresses. It is not for work that waits for a node, or that
+// is about to change one (I15).
+func Remember(ctx context.Context) context.Context {
+	if ctx.Value(contextKey{}) != nil {
+		return ctx
+	}
+	return context.WithValue(ctx, contextKey{}, new(sync.Map))
+}
+
+// Dial calls dial, unless that has already waited in vain for the address. It then returns the same error.
+func Dial[T any](ctx context.Context, address string, dial func() (T, error)) (conn T, err error) {
+	failures, remembers := ctx.Value(contextKey{}).(*sync.Map)
+	if !remembers {
+		return dial()
+	}
+	known, _ := failures.Load(address)
+	if earlier, failed := known.(error); failed {
+		return conn, earlier
+	}
+	began := time.Now()
+	conn, err = dial()
+	hasWaited := err != nil && time.Since(began) >= longWait
+	if hasWaited && !errors.Is(err, context.Canceled) {
+		failures.Store(address, err)
+	}
+	return conn, err
+}
