@@ -235,7 +235,7 @@ func TestPodsThatABudgetKeepsAreNamedBeforeTheOldCAIsDropped(t *testing.T) {
 	if s.wantPass(""); !strings.Contains(done.out, "default/"+pod) || !slices.Equal(s.podNames(), []string{pod}) {
 		t.Errorf("the pods are %q, and the plan was:\n%s", s.podNames(), done.out)
 	}
-	done.says(t, exitDone, "`provision resume --cluster prod`")
+	done.says(t, exitDone, "`provision resume --cluster prod --config")
 	s.provision("resume", "--cluster", "prod", "--yes")
 	if status := s.provision("status", "--cluster", "prod"); strings.Contains(strings.ToLower(status), "suspended") {
 		t.Errorf("the failed pass still suspends the cluster:\n%s", status)
@@ -341,4 +341,31 @@ func TestARotationWithoutTheKubernetesAPIProposesNoFlagThatItLacks(t *testing.T)
 	if said := r.out + r.err; strings.Contains(said, "--no-drain") || strings.Contains(said, "--kubeconfig") {
 		t.Error(said)
 	}
+}
+
+func TestI25ARotationInACIJobGivesNoNodeAKeyThatIsNotPushed(t *testing.T) {
+	t.Parallel()
+	s := newRotationSite(t, fleet.Config{}, 1)
+	s.encrypt()
+	s.env = append(s.env, "CI=true", "XDG_STATE_HOME=")
+	dir, remote := folderOf(s.Fleet), t.TempDir()
+	clitest.RunGit(t, remote, "init", "-q", "--bare", "-b", "main")
+	clitest.RunGit(t, dir, "init", "-q", "-b", "main")
+	clitest.RunGit(t, dir, "remote", "add", "origin", remote)
+	clitest.RunGit(t, dir, "add", "nodes", "p.yaml", rotatedBundle)
+	for _, pass := range rotation.Passes {
+		s.rotate(exitRefused, "--secrets", "talos-ca")
+		s.wantPass(pass)
+		clitest.RunGit(t, dir, "commit", "-q", "-m", "Rotate", "nodes", "p.yaml", rotatedBundle)
+		if pass == rotation.Accept {
+			s.rotate(exitRefused) // a commit alone ends with the job too
+			if s.talosAnswers(s.machine("node-01"), s.clientOf(s.newValues()(rotation.TalosCA), "admin", "os:admin")) {
+				t.Fatal("a node accepts the CA that is not pushed")
+			}
+			s.wantPass(pass)
+		}
+		clitest.RunGit(t, dir, "push", "-q", "origin", "HEAD:main")
+	}
+	s.rotate(exitDone)
+	s.wantPass("")
 }

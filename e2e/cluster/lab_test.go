@@ -14,8 +14,11 @@ import (
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/testutil/clitest"
 	"github.com/talos-provision/provision/provisioner/clock"
 )
+
+func TestMain(m *testing.M) { os.Exit(clitest.RunWithOwnStateHome(m)) }
 
 func TestTheProxyLeavesAuthorizationToTalosAndAddsOnlyHardware(t *testing.T) {
 	slow(t)

@@ -70,7 +70,7 @@ func newWorld(t *testing.T, scope string) *world {
 	}
 	// Emulated machines start in seconds, so they are polled more often than real ones.
 	w.add("provision.yaml", "upgrade: {poll: 500ms, grace: 2s}\n")
-	w.file("env", "export HOME="+t.TempDir()+"\n", 0o600) // an age key must be outside the repository
+	w.file("env", "export HOME="+t.TempDir()+" XDG_STATE_HOME="+t.TempDir()+"\n", 0o600) // an age key must be outside the repository
 	w.placePrograms()
 	for _, name := range set.tools {
 		if err := os.Symlink(needs.Cached(t, name), filepath.Join(w.dir, "path", name)); err != nil {

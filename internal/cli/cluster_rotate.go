@@ -167,6 +167,9 @@ func (j *rotationJob) StoreStage(ctx context.Context, next *rotation.Bundle) err
 
 // RunRollout implements rotate.Driver.
 func (j *rotationJob) RunRollout(ctx context.Context) (progress rotate.Progress, err error) {
+	if err := j.requireSecondCopy(ctx); err != nil {
+		return progress, err
+	}
 	pass := &passJob{rolloutJob{s: j.s, d: j.d, request: j.flags.UpgradeRequest}, j}
 	err = j.s.runJob(ctx, j.d, pass)
 	j.flags.OutsideWindow = pass.request.OutsideWindow

@@ -50,6 +50,20 @@ func (j *rotationJob) planStage(ctx context.Context, r *web.UpgradeRequest) (pla
 	}
 }
 
+// requireSecondCopy keeps new keys from the nodes while only a CI job has them. A daemon has its own copy when it gets them.
+func (j *rotationJob) requireSecondCopy(ctx context.Context) error {
+	if !j.d.own() || j.file.HasSecondCopy() {
+		return nil
+	}
+	const lasting = "set XDG_STATE_HOME to a directory that outlives the job"
+	file, pass := rootForReports(j.file.Path), j.file.Bundle.Rotation.Pass.Describe()
+	remedy := lasting
+	if j.isInGit(ctx) {
+		remedy = "commit and push that file, or " + lasting
+	}
+	return &statusError{exitRefused, fmt.Sprintf("%s has %s, and its recovery copy ends with this CI job, so no node has got it: %s; then run %s", file, pass, remedy, j.again())}
+}
+
 // awaitDelivery returns when the daemon may have another bundle, or at the deadline.
 func (j *rotationJob) awaitDelivery(ctx context.Context, last web.InventoryInfo, deadline time.Time) error {
 	needsCommit := last.Commit != nil && j.isInGit(ctx)

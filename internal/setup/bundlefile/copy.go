@@ -69,6 +69,13 @@ func copiesRoot() string {
 	return filepath.Join(state, "provision", "secrets")
 }
 
+// HasSecondCopy reports whether the stored keys would outlive this host. The home directory of a CI job ends with the job,
+// so only a push or XDG_STATE_HOME counts there (I25).
+func (f *File) HasSecondCopy() bool {
+	isHomeLasting := os.Getenv("CI") == "" || os.Getenv("XDG_STATE_HOME") != ""
+	return isHomeLasting || checkout.IsPushed(f.Path, f.stored)
+}
+
 // chooseCopy returns the path for the recovery copy of the bundle's next content.
 func (f *File) chooseCopy(next *rotation.Bundle) (string, error) {
 	root := copiesRoot()

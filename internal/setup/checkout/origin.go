@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/go-git/go-git/v5"
 	"github.com/go-git/go-git/v5/plumbing"
 )
 
@@ -59,4 +60,34 @@ func UpstreamOf(folder string) (u Upstream) {
 		u.URL, u.Unpushed = remote.URLs[0], err != nil || pushed.Hash().String() != Head(folder)
 	}
 	return u
+}
+
+// IsPushed reports whether a branch of a remote is known to have a file as it is now. It needs no branch to be checked out.
+func IsPushed(file string, content []byte) bool {
+	file = Resolved(file)
+	repository, err := open(filepath.Dir(file))
+	if err != nil {
+		return false
+	}
+	name, errName := filepath.Rel(Top(filepath.Dir(file)), file)
+	references, err := repository.References()
+	if err != nil || errName != nil {
+		return false
+	}
+	defer references.Close()
+	for reference, err := references.Next(); err == nil; reference, err = references.Next() {
+		if reference.Name().IsRemote() && hasFile(repository, reference.Hash(), filepath.ToSlash(name), content) {
+			return true
+		}
+	}
+	return false
+}
+
+func hasFile(repository *git.Repository, hash plumbing.Hash, name string, content []byte) bool {
+	commit, err := repository.CommitObject(hash)
+	if err != nil {
+		return false
+	}
+	file, err := commit.File(name)
+	return err == nil && file.Hash == plumbing.ComputeHash(plumbing.BlobObject, content)
 }
