@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/restore"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // Both are short, because a person waits for the plan.
@@ -83,7 +83,7 @@ func checkWithoutState(ctx context.Context, c Config, plain Plain, cluster strin
 
 // Remedy returns what to do about a failed backup of a cluster, and the command that follows it. err is nil for one that is only overdue.
 func Remedy(cluster string, err error) (remedy, command string) {
-	take := wording.Command("provision", "cluster", "backup", "take", cluster)
+	take := advice.BackupTake.Of(cluster).String()
 	if survivor, is := errors.AsType[survivorError](err); is {
 		return "bring a majority of the control planes back, or save the data of " + survivor.Node.Name + " for a restore", survivor.Command()
 	}
@@ -91,7 +91,7 @@ func Remedy(cluster string, err error) (remedy, command string) {
 	case err == nil:
 		return "take a snapshot", take
 	case errors.Is(err, restore.ErrUnfinished):
-		return "finish the restore", wording.Command("provision", "cluster", "restore", cluster)
+		return "finish the restore", advice.Restore.Of(cluster).String()
 	case errors.Is(err, ErrStorage):
 		return "fix the backup storage, then take a snapshot", take
 	}

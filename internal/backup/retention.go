@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // rank says which snapshots may displace one: only those of its own rank, or of a lower number.
@@ -87,7 +87,7 @@ func (r *Repository) explainWrite(err error) error {
 		remedy = "free up space, or lower backup.keep"
 	}
 	remedy += fmt.Sprintf(" and restart the daemon; earlier generations and unknown snapshots are never pruned: see `%s`",
-		wording.Command("provision", "cluster", "backup", "list", r.name))
+		advice.BackupList.Of(r.name).String())
 	if _, isBucket := r.root.(bucket); isBucket {
 		remedy += "; a versioned bucket needs a lifecycle rule"
 	}

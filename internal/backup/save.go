@@ -8,6 +8,8 @@ import (
 	"io"
 	"slices"
 	"time"
+
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // ErrStorage means that the folder or the bucket failed, and not the source of a snapshot.
@@ -53,8 +55,7 @@ func (r *Repository) Save(ctx context.Context, from Source, write func(io.Writer
 	}
 	saved := Saved{Snapshot: r.next(owner, last, from)}
 	if !saved.clean() {
-		saved.Warnings = append(saved.Warnings, fmt.Sprintf(
-			"%s was taken under the etcd alarm %s, so a restore prefers an older, clean snapshot: see `provision cluster health %s`", saved.Name, saved.Alarm, r.name))
+		saved.Warnings = append(saved.Warnings, fmt.Sprintf("%s was taken under the etcd alarm %s, so a restore prefers an older, clean snapshot: see %s", saved.Name, saved.Alarm, advice.Health.Of(r.name).Inline()))
 	}
 	if len(older) > 0 && saved.Generation > last.Generation {
 		saved.Warnings = append(saved.Warnings, fmt.Sprintf(

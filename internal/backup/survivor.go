@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/talos-provision/provision/internal/backup/etcdsnapshot"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -22,7 +22,7 @@ type Survivor struct {
 
 // Command returns the command that stores its data as the newest backup.
 func (s Survivor) Command() string {
-	return wording.Command("provision", "cluster", "backup", "take", s.Node.Cluster, "--without-quorum")
+	return advice.BackupTake.Of(s.Node.Cluster).With("--without-quorum").String()
 }
 
 // Offer tells an operator how to keep its data.
@@ -96,6 +96,6 @@ func (e Etcd) TakeWithoutQuorum(ctx context.Context) (Saved, error) {
 		return Saved{}, fmt.Errorf("save the etcd data of %s: %w", n.Name, err)
 	}
 	saved.Warnings = append(saved.Warnings, fmt.Sprintf("%s has no quorum; if the other members are lost for good, restore its data with `%s`",
-		n.Name, wording.Command("provision", "cluster", "restore", n.Cluster, "--snapshot", saved.Name)))
+		n.Name, advice.Restore.Of(n.Cluster).With("--snapshot", saved.Name).String()))
 	return e.recordCluster(saved), nil
 }

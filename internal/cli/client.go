@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -137,7 +138,7 @@ func webStatus(err error) error {
 	}
 	message := failed.Error()
 	if failed.Code == web.CodeBusy && len(failed.Busy) > 0 {
-		message += "; watch it with `provision events --follow --cluster " + failed.Busy[0].Cluster + "`"
+		message += "; watch it with " + advice.Events.Of(failed.Busy[0].Cluster).With("--follow").Inline()
 	}
 	switch failed.Code {
 	case web.CodeInvalid, web.CodeNotFound:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/internal/backup/agekeys"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -88,7 +89,7 @@ Exit status: 0 done; 1 the storage cannot be read; 2 usage, configuration or inv
 				case a.printsData():
 					return a.printJSON(all)
 				case len(all) == 0:
-					return tell(a.errOut, "%s has no snapshots: `provision cluster backup take %[1]s` takes one\n", a.flags.cluster)
+					return tell(a.errOut, "%s has no snapshots: %s takes one\n", a.flags.cluster, advice.BackupTake.Of(a.flags.cluster).Inline())
 				}
 				return tableOf(a.out, []string{"NAME", "TAKEN", "SIZE", "GENERATION", "ENCRYPTED", "OWNERSHIP", "ALARM"}, all, snapshotRow)
 			})

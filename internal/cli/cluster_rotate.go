@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/jobs/rotate"
 	"github.com/talos-provision/provision/internal/setup/bundlefile"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -129,7 +130,7 @@ type rotationJob struct {
 
 func (j *rotationJob) subject() string { return "the nodes of " + j.flags.Cluster }
 
-func (j *rotationJob) again() string { return "`provision cluster rotate " + j.flags.Cluster + "`" }
+func (j *rotationJob) again() string { return advice.Rotate.Of(j.flags.Cluster).Inline() }
 
 // start stores the first stage before any node gets it. A stage that is stored already may lack its recovery copy.
 func (j *rotationJob) start(ctx context.Context) (work, error) {
@@ -150,7 +151,7 @@ func (j *rotationJob) lead(ctx context.Context) error {
 		return &statusError{exitRefused, err.Error() + "; restart them, and drop the old secrets with " + j.again()}
 	}
 	if errors.Is(err, rotate.ErrDiffering) {
-		return &statusError{exitFailed, err.Error() + ": see `provision config diff --cluster " + j.flags.Cluster + "`, and continue with " + j.again()}
+		return &statusError{exitFailed, err.Error() + ": see " + advice.ConfigDiff.Of(j.flags.Cluster).Inline() + ", and continue with " + j.again()}
 	}
 	return err
 }
@@ -257,7 +258,7 @@ func (j *passJob) plan(ctx context.Context) (err error) {
 
 // fitHintToRotation keeps a rollout's finding from proposing flags that `cluster rotate` does not have.
 func fitHintToRotation(f upgrade.Finding) upgrade.Finding {
-	f.Hint = rollout.OmitExclude(f.Hint)
+	f.Hint = rollout.OmitExclude(string(f.Code), f.Hint)
 	if f.Code == upgrade.CodeKubernetesAPI {
 		f.Hint = "a rotation needs the Kubernetes API: check that the cluster endpoint responds from the host of the daemon, or from this one if there is none"
 	}
@@ -275,7 +276,7 @@ func (j *passJob) review() error {
 		return err
 	}
 	if pass := j.planned.Rotation; pass == nil || pass.OtherChanges {
-		return &statusError{exitRefused, fmt.Sprintf("the configs have changes besides the rotation: apply both with `provision config apply --cluster %s`, and continue with %s", j.request.Cluster, j.rotation.again())}
+		return &statusError{exitRefused, fmt.Sprintf("the configs have changes besides the rotation: apply both with %s, and continue with %s", advice.ConfigApply.Of(j.request.Cluster).Inline(), j.rotation.again())}
 	}
 	return nil
 }

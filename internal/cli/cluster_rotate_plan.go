@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/setup/bundlefile"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -229,7 +230,7 @@ func (j *rotationJob) checkBeginning(ctx context.Context, plan upgrade.Plan) err
 		}
 	}
 	if differing := plan.Differing(); len(differing) > 0 || plan.Continues != "" {
-		j.planned.refuse("the configs of the inventory are not all applied: first run `provision config apply --cluster %s`", j.flags.Cluster)
+		j.planned.refuse("the configs of the inventory are not all applied: first run %s", advice.ConfigApply.Of(j.flags.Cluster).Inline())
 	}
 	if reboots := j.first.Rotation.Has(rotation.TrustdToken); reboots && controlPlanes == 1 && !j.flags.SingleNode && !j.s.tree.Policy(j.flags.Cluster).SingleNode {
 		j.planned.refuse("a new trustd token needs a reboot of the only control plane, during which the API is down: accept that with --single-node")

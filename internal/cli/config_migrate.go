@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/setup/migrate"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 )
 
@@ -91,7 +92,7 @@ func (a *app) configMigrate(ctx context.Context, dryRun bool) error {
 		return tell(s.out, "Nothing was written.\n")
 	}
 	return tell(s.out, "Wrote %s. Commit them, then:\n  %s\n  %s\n", english.Plural(len(plan.Files), "file", ""),
-		wording.Command("provision", "config", "diff", "--cluster", plan.Cluster), wording.Command("provision", "config", "apply", "--cluster", plan.Cluster))
+		advice.ConfigDiff.Of(plan.Cluster).String(), advice.ConfigApply.Of(plan.Cluster).String())
 }
 
 func (s *session) confirmMigration(ctx context.Context, plan *migrate.Plan) error {

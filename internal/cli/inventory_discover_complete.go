@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/setup/layout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/install"
@@ -48,7 +49,7 @@ func (c *completion) prepare(ctx context.Context, s *session, changed func(flag 
 	case changed("role") && c.role != layout.Worker && c.role != layout.ControlPlane:
 		return usageError("--role %q: specify worker or controlplane", c.role)
 	case !slices.ContainsFunc(l.Nodes, func(n *layout.Node) bool { return n.IP != "" }):
-		return usageError("no node of %s has an address that --complete could follow: omit the flag, and run `provision cluster init %[1]s` afterwards", l.Name)
+		return usageError("no node of %s has an address that --complete could follow: omit the flag, and run %s afterwards", l.Name, advice.ClusterInit.Of(l.Name).Inline())
 	case text == "":
 		return usageError("the inventory has no address range for %s: pass --addresses FIRST-LAST once, and it is saved", l.Name)
 	}

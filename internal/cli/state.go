@@ -157,7 +157,7 @@ func requestBackup(ctx context.Context, c settings.File, w io.Writer) error {
 
 // lostByRestore says why a restored state suspends every cluster, and what to do.
 const lostByRestore = "holds and stops from after the backup are lost, so every cluster is suspended. " +
-	"Check `provision hold` and `provision plan`, then allow automatic work with `provision resume --cluster NAME`"
+	"Check `provision hold` and `provision plan`, then allow automatic work with the command that `provision status` shows for each cluster"
 
 func (a *app) restore(ctx context.Context, file string) error {
 	asJSON, c, err := a.reading()

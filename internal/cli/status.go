@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -256,7 +257,8 @@ func (a *app) tellWarnings(ctx context.Context, remote *web.Client) {
 		return // the next request fails too, and its error is printed
 	}
 	for _, check := range health.Checks {
-		if !check.Warns || !a.printsData() && strings.HasPrefix(check.Name, "upgrade of ") { // the condition says that
+		isInCondition := !a.printsData() && rollout.IsWaitingCheck(check.Name)
+		if !check.Warns || isInCondition {
 			continue
 		}
 		if _, told := a.warned.LoadOrStore(check.What, true); !told {

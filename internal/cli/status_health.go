@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -74,7 +75,8 @@ func (n heldNode) summary() string {
 // printUnprobed says why the health of all nodes is unknown, if no daemon probes them.
 func printUnprobed(w io.Writer, nodes []heldNode) {
 	if len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n heldNode) bool { return n.Health.Reason != web.ReasonNotProbed }) {
-		say(w, "\nThe health of each node is unknown: %s. `provision cluster health CLUSTER` checks it now, and `provision plan` shows what is left to do.\n", nodes[0].Health.Message)
+		say(w, "\nThe health of each node is unknown: %s. %s checks it now, and %s shows what is left to do.\n",
+			nodes[0].Health.Message, advice.Health.Of(nodes[0].Cluster).Inline(), advice.Plan.Of(nodes[0].Cluster).Inline())
 	}
 }
 

@@ -94,7 +94,7 @@ func TestNodesThatFailedAlikeAreOneLineWhateverTheirAddresses(t *testing.T) {
 	outcome{s, flags{cluster: "demo"}, 0, false}.print(&out)
 	want := `
 n-[1-2] (2 nodes) failed, BMC unreachable: connect to …: dial tcp …: i/o timeout after …
-  -> look at NODE
+  -> for n-1, and likewise for the others: look at n-1
 
 n-3 failed, BMC unreachable: connect to https://10.0.0.3: dial tcp 10.0.0.3:443: connection refused
   -> look at n-3

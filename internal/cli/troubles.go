@@ -52,13 +52,12 @@ func gather(all []trouble) []trouble {
 	return gathered
 }
 
-// sharedHint returns the hint of one node as that of several. A hint with an address stays as it is, as an
-// example, because a person cannot copy a command without its address.
+// sharedHint returns the hint of one node as that of several. It stays whole, as an example, so that its commands work.
 func sharedHint(hint, name string) string {
-	if ownFacts.MatchString(hint) {
-		return "for " + name + ", and likewise for the others: " + hint
+	if withoutOwn(hint, name) == hint {
+		return hint
 	}
-	return withoutOwn(hint, name)
+	return "for " + name + ", and likewise for the others: " + hint
 }
 
 // ownFacts matches what differs between machines with the same trouble: addresses and durations.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -22,7 +23,7 @@ func (d *Daemon) AbandonJob(ctx context.Context, cluster, id string) (abandoned 
 	}
 	i := slices.IndexFunc(c.Open, func(j record.OpenJob) bool { return j.Run == id })
 	if i < 0 {
-		return abandoned, web.NotFound("%s has no stopped job %s: `provision status --cluster %[1]s` shows the open ones", cluster, id)
+		return abandoned, web.NotFound("%s has no stopped job %s: %s shows the open ones", cluster, id, advice.Status.Of(cluster).Inline())
 	}
 	abandoned.OpenJob = showOpenJob(c.Open[i])
 	switch {

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -45,5 +43,5 @@ func (o *rolloutOp) isCorrected() bool {
 }
 
 func wasEndedByRevert(r upgrade.Record) bool {
-	return strings.HasPrefix(r.Error, rolloutapi.ErrReverted.Error())
+	return r.Error != "" && r.Reverted
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -186,7 +187,7 @@ func (rc *reconciler) announceEnd(r web.UpgradeRequest, result upgrade.Result, e
 	case err == nil && r.Defrag:
 		rc.events.announce(r.Cluster, result.Run, lifecycle.Upgraded, "every etcd member is defragmented", nil)
 	case errors.Is(err, upgrade.ErrFailed) && r.Defrag:
-		rc.events.announce(r.Cluster, result.Run, lifecycle.Failed, "the defragmentation has failed: check the node, then run `provision cluster defrag "+r.Cluster+"`", err)
+		rc.events.announce(r.Cluster, result.Run, lifecycle.Failed, "the defragmentation has failed: check the node, then run "+advice.Defrag.Of(r.Cluster).Inline(), err)
 	case err == nil && r.Nodes == "":
 		rc.events.announce(r.Cluster, result.Run, lifecycle.Upgraded, withPending("every node runs "+target, result), nil)
 	case err == nil:

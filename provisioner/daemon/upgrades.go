@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -44,7 +45,7 @@ func (d *Daemon) SummarizeUpgrade(ctx context.Context, r web.UpgradeRequest) (su
 		return summary, "", err
 	}
 	if err := cluster.Admit(op.plan, r.Continue); err != nil {
-		return summary, "", web.Invalid(err, "`"+rollout.ResumeCommand(r.Cluster)+" --dry-run` shows the plan")
+		return summary, "", web.Invalid(err, advice.Resume.Of(r.Cluster).With("--dry-run").Inline()+" shows the plan")
 	}
 	plan := op.plan
 	plan.Nodes = slices.SortedStableFunc(slices.Values(plan.Nodes), func(a, b upgrade.PlanNode) int { return a.Position - b.Position })
@@ -134,7 +135,7 @@ func (d *Daemon) AbandonKind(ctx context.Context, cluster, kind string) (web.Upg
 	if asked, stored := rollout.Of(kind), rollout.Of(run.Software); found && run.Finished.IsZero() && asked.Stored != stored.Stored {
 		return web.UpgradeInfo{}, &web.Error{
 			Code: web.CodeBusy, Message: fmt.Sprintf("%s has no unfinished %s, but the unfinished %s %s, which was left unchanged", cluster, asked.Noun, stored.Noun, run.ID),
-			Hint: "end it with `provision " + stored.Command + " --cluster " + cluster + " --abandon`",
+			Hint: "end it with `" + rollout.GiveUpCommand(cluster, run.ID) + "`",
 		}
 	}
 	return d.AbandonUpgrade(ctx, cluster)

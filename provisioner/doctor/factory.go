@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	reachHint = "check DNS, the route, and HTTPS_PROXY; without the Internet, import images (`provision assets import`) or point assets.factory at your own"
-	pullHint  = "`provision assets pull --cluster NAME` shows whether the file can be fetched"
+	reachHint = "check DNS, the route, and HTTPS_PROXY; without the Internet, import images (`provision assets import DIRECTORY`) or point assets.factory at your own"
+	pullHint  = "`provision assets pull` shows whether the file can be fetched"
 	// imageParallel limits the requests to the factory at the same time.
 	imageParallel = 4
 )

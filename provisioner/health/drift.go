@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/pending"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/config/drift"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -69,7 +70,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 			found, err := r.drift(ctx, n)
 			r.nodes[i].drift = found.Drift
 			d := &ConfigDiff{Node: n.Name, Keys: append([]machineconfig.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
-			d.Pending, d.Hint = r.pendingOf(n, found), verdict.FillHint(n.secretsHint(found), r.Name, "")
+			d.Pending, d.Hint = r.pendingOf(n, found), n.secretsHint(found)
 			if diffs[i] = d; err != nil {
 				d.Unknown = err.Error()
 			}
@@ -121,16 +122,17 @@ func (m member) absenceText() string {
 }
 
 func (m member) absence() verdict.Finding {
-	return verdict.Node{Name: m.Name, Talos: m.running(), Installed: m.installed()}.Absence()
+	return verdict.Node{Name: m.Name, Talos: m.running(), Installed: m.installed()}.Absence(m.Cluster)
 }
 
 // secretsHint returns "" unless the node has other secrets than the inventory.
 func (m member) secretsHint(found drift.Node) string {
+	subject := advice.Subject{Cluster: m.Cluster}
 	if f := m.absence(); f.Code == verdict.WrongCluster {
-		return f.Hint
+		return verdict.Advise(f, subject)
 	}
 	if found.Rotated {
-		return verdict.RotatedSecretsHint
+		return verdict.RotatedSecretsHint.For(subject)
 	}
 	return ""
 }

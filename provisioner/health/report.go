@@ -152,6 +152,8 @@ func (r *Cluster) explainAbsence(n member, observing error) {
 		f.Text, f.Hint = n.machine.Stale().Text()+": "+n.machine.Stale().Remedy(n.Cluster, n.Name), ""
 	case n.machine.Host == "":
 		f.Text = "not queried: " + errNoAddress.Error()
+	case f.Code == verdict.WrongCluster && r.seen.AllReject():
+		f.Text = "it rejects the inventory's credentials, as all nodes do"
 	default:
 		f.Text = n.absenceText()
 	}

@@ -3,13 +3,13 @@ package install
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
 
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -144,11 +144,11 @@ func (n *node) authorize(action preflight.Action, losses []preflight.Loss, v ver
 	if _, listed := n.run.approval().Find(n.Name, n.machine.ID); listed && refusal.Code == approval.CodeUnapproved && len(losses) > 0 {
 		f.Cause = CauseVolumes
 	}
-	command := fmt.Sprintf("provision install --cluster %s --node %s", n.Cluster, n.Name)
+	command := advice.Install.Of(n.Cluster, n.Name).String()
 	if n.reinstall {
 		command = cmp.Or(n.commandWithData(), reinstallCommand(n.Node, Request{}))
 	}
-	f.Hint = "review and confirm a new plan: " + command
+	f.Hint = "review and confirm a new plan with `" + command + "`"
 	return f
 }
 

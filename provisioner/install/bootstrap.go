@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/restore"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -193,10 +194,11 @@ func (c *Controller) census(ctx context.Context, observer *observation.Observer,
 	if found.doubt != "" {
 		return found, nil
 	}
-	if other := observer.StrangeControlPlane(ctx, first); other != "" {
-		name, _, _ := strings.Cut(other, " ")
+	if other, listed := observer.StrangeControlPlane(ctx, first); listed {
+		stop := advice.Stop.Of(first.Cluster)
+		restore := advice.Restore.Of(first.Cluster).With("--lost", other.Name())
 		found.doubt = fmt.Sprintf("the cluster lists the control plane %s, which is not in the inventory and may hold the cluster's data: if it is lost for good, "+
-			"end this run with `provision stop --cluster %[2]s`, and run `provision cluster restore %[2]s --lost %s`", other, first.Cluster, name)
+			"end this job with %s, and run %s", other, stop.Inline(), restore.Inline())
 	}
 	return found, ctx.Err()
 }
@@ -242,7 +244,7 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 	}
 	doubt = fmt.Sprintf("control plane %s does not respond, and may hold the cluster's data: start it, or remove it from the inventory", name)
 	if installingOn(observer.Known.Find(inventoried, identity.Facts{})) != nil {
-		doubt += "; its installation is unfinished, so include it with `provision install --cluster " + inventoried.Cluster + "`"
+		doubt += "; its installation is unfinished, so include it with " + advice.Install.Of(inventoried.Cluster).Inline()
 	}
 	return false, doubt
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/restore"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -27,7 +28,7 @@ func (c *Controller) judgeEtcd(ctx context.Context, plan *Plan, observer *observ
 		return nil
 	}
 	if err := restore.Refuse(c.registry(), plan.Cluster); errors.Is(err, restore.ErrUnfinished) {
-		plan.holdForEtcd(held(CauseBootstrap, "its cluster has no etcd, and %w", restore.ErrUnfinished), "continue it with `provision cluster restore "+plan.Cluster+"`")
+		plan.holdForEtcd(held(CauseBootstrap, "its cluster has no etcd, and %w", restore.ErrUnfinished), "continue it with "+advice.Restore.Of(plan.Cluster).Inline())
 		return nil
 	} else if err != nil {
 		return err
@@ -42,7 +43,7 @@ func (c *Controller) judgeEtcd(ctx context.Context, plan *Plan, observer *observ
 	case evidence == "" && !plan.request.Automatic: // the storage may be one that the new cluster will run
 		plan.Etcd = &PlanEtcd{Reason: fmt.Sprintf("the state knows no earlier etcd of %s, but its backups cannot be read: %v", plan.Cluster, unread)}
 	case evidence == "":
-		plan.holdForEtcd(held(CauseBootstrap, "it is unknown whether %s has had an etcd: %w", plan.Cluster, unread), "fix the backup storage, and run `provision install --cluster "+plan.Cluster+"`")
+		plan.holdForEtcd(held(CauseBootstrap, "it is unknown whether %s has had an etcd: %w", plan.Cluster, unread), "fix the backup storage, and run "+advice.Install.Of(plan.Cluster).Inline())
 	case accepted:
 		plan.Etcd = &PlanEtcd{Reason: evidence + ", and --accept-data-loss gives up its data", DataLoss: true}
 	case certain:
@@ -155,11 +156,11 @@ func (p *Plan) holdForEtcd(f *Failure, hint string) {
 
 // restoreHint names the restore first, because the other way loses the data for good. A restore needs installed control planes.
 func restoreHint(cluster string, installFirst bool) string {
-	restore := "`provision cluster restore " + cluster + "`"
+	restore := advice.Restore.Of(cluster).Inline()
 	if installFirst {
-		restore = "`provision install --cluster " + cluster + " --until installed`, and then " + restore
+		restore = advice.Install.Of(cluster).With("--until", "installed").Inline() + ", and then " + restore
 	}
-	return "to get its data back, run " + restore + "; to start without it, run `provision install --cluster " + cluster + " --accept-data-loss`"
+	return "to get its data back, run " + restore + "; to start without it, run " + advice.Install.Of(cluster).With("--accept-data-loss").Inline()
 }
 
 // recordCluster stores the record that the run follows through a rename, with an etcd that the plan has found. An approval to

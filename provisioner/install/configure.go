@@ -88,7 +88,7 @@ func diskID(disk talos.Disk, all []talos.Disk) string {
 		}
 	}
 	slices.Sort(ids)
-	return "a mirror of " + strings.Join(ids, " and ")
+	return "a mirror of " + strings.Join(ids, " and ") // records have this form, so it must stay
 }
 
 func describeDisk(disk talos.Disk, all []talos.Disk) string {

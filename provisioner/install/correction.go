@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -107,7 +108,7 @@ func judgeCorrection(ctx context.Context, c *Controller, p PlanNode, clusterIsNe
 	case isNew:
 		return planCorrection(ctx, c, p, found)
 	case len(found.Keys) > 0:
-		p.Warnings = append(p.Warnings, fmt.Sprintf("it may have been in service, so only `provision config apply --cluster %s --node %s` sends its changed machine config", p.Cluster, p.Node))
+		p.Warnings = append(p.Warnings, fmt.Sprintf("it may have been in service, so only %s sends its changed machine config", advice.ConfigApply.Of(p.Cluster, p.Node).Inline()))
 	}
 	return p
 }
@@ -184,7 +185,7 @@ func sendCorrection(ctx context.Context, n *node, host string, running talos.Run
 	n.correction = nil
 	if mayHaveWorked(ctx, n.admin, host, running) {
 		f := held(CauseConfigured, "it may have become Ready since the plan, so it has not got its changed machine config")
-		f.Hint = "send that with `provision config apply --cluster " + n.Cluster + "`"
+		f.Hint = "send that with " + advice.ConfigApply.Of(n.Cluster).Inline()
 		return f
 	}
 	if err := permitChange(ctx, n); err != nil {

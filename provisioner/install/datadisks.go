@@ -99,6 +99,6 @@ func (n *node) withDataHint(f *Failure) *Failure {
 		return f
 	}
 	told := *f
-	told.Hint = strings.TrimPrefix(f.Advice()+"; its data disks still need their wipe: "+command, "; ")
+	told.Hint = strings.TrimPrefix(f.adviceFor(n.Cluster, n.Name)+"; its data disks still need their wipe: "+command, "; ")
 	return &told
 }

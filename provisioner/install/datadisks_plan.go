@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/diskwipe"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -143,15 +144,10 @@ func viaMaintenance(n inventory.Node, request Request, reason error) *Failure {
 
 // reinstallCommand returns the command that reinstalls one node with the goal and the wipes of a request.
 func reinstallCommand(n inventory.Node, r Request) string {
-	command := fmt.Sprintf("provision install --cluster %s --node %[2]s --reinstall %[2]s", n.Cluster, n.Name)
-	if r.Until != "" {
-		command += " --until " + string(r.Until)
-	}
-	if len(r.WipeVolumes) > 0 {
-		command += " --wipe-volumes '" + strings.Join(slices.Sorted(slices.Values(r.WipeVolumes)), ",") + "'"
-	}
+	command := advice.Install.Of(n.Cluster, n.Name).With("--reinstall", n.Name).WithValue("--until", string(r.Until))
+	command = command.WithValue("--wipe-volumes", strings.Join(slices.Sorted(slices.Values(r.WipeVolumes)), ","))
 	if r.WipeDataDisks != "" {
-		command += " --wipe-data-disks=" + string(r.WipeDataDisks)
+		command = command.With("--wipe-data-disks=" + string(r.WipeDataDisks))
 	}
-	return command
+	return command.String()
 }

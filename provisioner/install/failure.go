@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // Cause is the class of a failure, for programs that read it. The values never change.
@@ -98,7 +99,7 @@ var hints = map[Cause]string{
 	CauseSignedUnasked:     "the firmware got an address and never requested its signed image: enable UEFI HTTP boot and disable PXE in its BIOS setup; with Secure Boot enabled, it refuses iPXE",
 	CauseSignedNeverCameUp: "check the server console: a security violation there means that the keys of the image are not enrolled; the address must come from DHCP, or from the schematic",
 	CauseMachineConfig:     "fix the machine config or its patches; `talosctl validate --mode metal --config FILE` has details",
-	CauseInstallDisk:       "fix installDisk in the inventory, or the disk in the machine config; `provision describe NODE` shows the disks",
+	CauseInstallDisk:       "fix installDisk in the inventory, or the disk in the machine config",
 	CauseTalos:             "check the server console, and the network between here and the node; then retry",
 	CauseOverrideKept:      "clear it with `provision bmc boot clear`; if it comes back, check the boot options in the BMC web UI and the BMC firmware version",
 	CauseMaintenanceAgain:  "check the server console: the node may be unable to pull the installer image, or the disk may reject writes",
@@ -109,7 +110,7 @@ var hints = map[Cause]string{
 	CauseEtcd:              "check the cluster's etcd: `talosctl etcd status` on each control plane; then retry",
 	CauseBootstrap:         "etcd is bootstrapped once every control plane of the inventory responds and its etcd is waiting for it: fix the problem above, then retry",
 	CauseNotReady:          "check `talosctl health` and the node's kubelet log; retry to keep waiting, which does not reinstall the node",
-	CauseHeld:              "release it with `provision release NODE --cluster NAME`",
+	CauseHeld:              "release it when the machine may be changed again",
 	CauseTooManyFailures:   "repair the nodes that failed, or raise --max-failures, then retry: the others were not touched",
 	CauseBudget:            "find out why it keeps failing before raising budgets.attempts",
 	CauseInUse:             "check what the machines run: pass those in use to --exclude, or fix the network to them; if none is in use, --all-at-once installs all without a canary",
@@ -139,6 +140,17 @@ func (f *Failure) Unwrap() error { return f.Err }
 
 // Advice returns what a person can do next. A BMC's error knows more about that than its cause does.
 func (f *Failure) Advice() string { return cmp.Or(f.Hint, f.bmcHint(), hints[f.Cause]) }
+
+// nodeHints replace the usual hints where the node is known.
+var nodeHints = map[Cause]advice.Hint{
+	CauseInstallDisk: advice.Format("%s; %s shows the disks", advice.Text(hints[CauseInstallDisk]), advice.Describe.OnNode()),
+	CauseHeld:        advice.Format("release it with %s", advice.Release.OnNode()),
+}
+
+// adviceFor is Advice with the commands for a node.
+func (f *Failure) adviceFor(cluster, node string) string {
+	return cmp.Or(f.Hint, f.bmcHint(), nodeHints[f.Cause].For(advice.Subject{Cluster: cluster, Node: node}), hints[f.Cause])
+}
 
 // reason returns the error without a remedy, because Advice has that.
 func (f *Failure) reason() string {

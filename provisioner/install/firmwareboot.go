@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -97,16 +98,15 @@ func describeBootDisks(i *record.Installing) string {
 // adviseBootOrder is the remedy for a node that has not come up from its disk.
 func adviseBootOrder(n *node) string {
 	disk := cmp.Or(cmp.Or(n.installing, &record.Installing{}).Disk, "the install disk")
-	look := fmt.Sprintf("see what it has booted with `provision console %s --cluster %s`", n.Name, n.Cluster)
-	restart := fmt.Sprintf("run `provision bmc power cycle --cluster %s --node %s`", n.Cluster, n.Name)
+	look := fmt.Sprintf("see what it has booted with %s", advice.Console.Of(n.Cluster, n.Name).Inline())
+	restart := fmt.Sprintf("run %s", advice.PowerCycle.Of(n.Cluster, n.Name).Inline())
 	if n.manual {
 		look = "see on its screen what it has booted"
 	}
 	if n.manual || n.BMC.NeverOff {
 		restart = "restart it"
 	}
-	return fmt.Sprintf("%s; if that is not Talos, put %s first in the firmware's boot order, %s, and continue with `provision install --cluster %s`",
-		look, disk, restart, n.Cluster)
+	return fmt.Sprintf("%s; if that is not Talos, put %s first in the firmware's boot order, %s, and continue with %s", look, disk, restart, advice.Install.Of(n.Cluster).Inline())
 }
 
 // stateOnDisk returns the state of a node that a plan finds running from its disk.
@@ -164,7 +164,7 @@ func rebootNewNode(ctx context.Context, n *node, host string, running talos.Runn
 
 // warnOfUnprovenBoot is for a node that cannot be rebooted safely.
 func warnOfUnprovenBoot(n *node) error {
-	warning := fmt.Sprintf("it is not verified that its firmware boots it: check that with `provision reboot --cluster %s --node %s --powercycle`", n.Cluster, n.Name)
+	warning := fmt.Sprintf("it is not verified that its firmware boots it: check that with %s", advice.Reboot.Of(n.Cluster, n.Name).With("--powercycle").Inline())
 	n.amend(func(r *store.Node) { r.Warnings = slices.Concat(r.Warnings, []string{warning}) })
 	return n.tell(warning)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/config/diskinfo"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -35,11 +36,11 @@ func (c *Controller) withDiskHint(n inventory.Node, disks []talos.Disk, f *Failu
 		return f
 	}
 	if origin := configs.DiskOrigin(n); origin != "" {
-		f.Hint = fmt.Sprintf("fix %s and retry; `provision describe %s` shows the disks", origin, n.ID())
+		f.Hint = fmt.Sprintf("fix %s and retry; %s shows the disks", origin, advice.Describe.Of(n.Cluster, n.Name).Inline())
 	}
 	h := hardwareOf(talos.Observation{Disks: disks}, nil)
 	if disk, found := h.LikelyDisk(n.InstallDiskModel); found && n.InstallDisk+n.InstallDiskModel != "" && !machineconfig.IsMirror(n.InstallDisk) {
-		f.Hint = fmt.Sprintf("%s; if the disk was replaced by %s, `provision cluster init %s --install-disk auto` writes installDisk: %s", f.Advice(), disk.Summary(), n.Cluster, h.PathOf(disk))
+		f.Hint = fmt.Sprintf("%s; if the disk was replaced by %s, %s writes installDisk: %s", f.adviceFor(n.Cluster, n.Name), disk.Summary(), advice.ClusterInit.Of(n.Cluster).With("--install-disk", "auto").Inline(), h.PathOf(disk))
 	}
 	return f
 }

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	health "github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -59,7 +58,7 @@ func (c *Controller) endHooks(ctx context.Context, r *run, node string) error {
 	err = guard.After(ctx, g.Custom, g.Hooks, node, func(failed *guard.HookError) error {
 		failures = errors.Join(failures, failed)
 		f := upgrade.Find(upgrade.CodeHookFailed, failed.Node, "%v", failed)
-		return c.announce(r, store.Event{State: string(Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: health.FillHint(f.Hint, r.Cluster, "")})
+		return c.announce(r, store.Event{State: string(Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: f.About(r.Cluster, "").Hint})
 	})
 	return errors.Join(err, failures)
 }

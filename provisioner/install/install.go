@@ -294,13 +294,16 @@ func (n *node) noteSighting(s sighting) (news bool) {
 	return news
 }
 
+func (s sighting) isCurrent(now time.Time, poll time.Duration) bool {
+	return now.Sub(s.at) <= silentPolls*poll
+}
+
 // text says what was seen, and how long ago if the node has been silent since.
 func (s sighting) text(now time.Time, poll time.Duration) string {
-	silent := now.Sub(s.at)
-	if silent <= silentPolls*poll {
+	if s.isCurrent(now, poll) {
 		return s.what
 	}
-	return fmt.Sprintf("no response for %s; last status at %s: %s", silent.Round(time.Second), s.at.UTC().Format(time.TimeOnly+" MST"), s.what)
+	return fmt.Sprintf("no response for %s; last status at %s: %s", now.Sub(s.at).Round(time.Second), s.at.UTC().Format(time.TimeOnly+" MST"), s.what)
 }
 
 // silentPolls is after how many PollIntervals without an answer a node counts as silent.
@@ -321,12 +324,13 @@ func (n *node) lastWords(ctx context.Context) string {
 func (n *node) installFailed(ctx context.Context) (transition, error) {
 	timeout, seen := n.c.budgets().InstallTimeout, n.lastSighting
 	last := seen.text(time.Now(), n.c.opts.PollInterval)
+	isCurrent := seen.isCurrent(time.Now(), n.c.opts.PollInterval)
 	switch {
-	case seen.cause != "" && last == seen.what: // otherwise it has been silent since, and may be elsewhere
+	case seen.cause != "" && isCurrent: // otherwise it has been silent since, and may be elsewhere
 		return transition{}, &Failure{Cause: seen.cause, Err: fmt.Errorf("after %s: %s", timeout, last), Hint: seen.hint}
 	case n.installer.output != "":
 		return transition{}, installerFailed(n)
-	case seen.what != "" && last == seen.what && !n.observed().returned:
+	case seen.what != "" && isCurrent && !n.observed().returned:
 		f := failed(CauseNotInstalled, "after %s: %s%s", timeout, last, n.lastWords(ctx))
 		f.Hint = adviseStuckInstaller(n.Node)
 		return transition{}, f

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -59,8 +60,8 @@ func adviseFailedInstaller(n inventory.Node) string {
 // adviseStuckInstaller is for a node that responds from memory. Talos retries a pull only for a while.
 func adviseStuckInstaller(n inventory.Node) string {
 	return fmt.Sprintf("it usually cannot pull its installer image: check machine.install.image, DNS, the gateway and the registry; "+
-		"`provision install --cluster %s` sends a corrected config and keeps waiting; if the error stays after that, start over with `%s`",
-		n.Cluster, reinstallCommand(n, Request{}))
+		"%s sends a corrected config and keeps waiting; if the error stays after that, start over with `%s`",
+		advice.Install.Of(n.Cluster).Inline(), reinstallCommand(n, Request{}))
 }
 
 // warnOfFailedInstaller keeps a plan from showing such a node as one that only needs time.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -279,7 +280,7 @@ func switchedOff(m *observation.Machine) bool {
 // refuseLeftOff holds an installed machine that a run has switched off, and says so.
 func (p PlanNode) refuseLeftOff(r store.Node) PlanNode {
 	f := held(CauseConfigured, "run %s powered it off to wipe and reinstall it, and was interrupted", r.Run)
-	f.Hint = fmt.Sprintf("to keep what is on its disks, run provision bmc power on --cluster %s --node %s; to wipe and reinstall it, pass it to --reinstall", p.Cluster, p.Node)
+	f.Hint = fmt.Sprintf("to keep what is on its disks, run %s; to wipe and reinstall it, pass it to --reinstall", advice.PowerOn.Of(p.Cluster, p.Node).Inline())
 	p.poweredOffBy = "" // this failure says it already
 	return p.refuse(f)
 }
@@ -347,6 +348,6 @@ func (p PlanNode) refuse(f *Failure) PlanNode {
 	if f.Hold {
 		p.Action = ActionHold
 	}
-	p.failure, p.Cause, p.Reason, p.Hint, p.DataWipe = f, f.Cause, f.reason(), f.Advice(), nil
+	p.failure, p.Cause, p.Reason, p.Hint, p.DataWipe = f, f.Cause, f.reason(), f.adviceFor(p.Cluster, p.Node), nil
 	return p
 }

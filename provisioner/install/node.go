@@ -340,7 +340,7 @@ func (n *node) giveUp(f *Failure) error {
 		if f.Hold {
 			r.State = string(Held)
 		}
-		r.Message, r.Cause, r.Error, r.Hint = string(f.Cause), string(f.Cause), f.reason(), f.Advice()
+		r.Message, r.Cause, r.Error, r.Hint = string(f.Cause), string(f.Cause), f.reason(), f.adviceFor(n.Cluster, n.Name)
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/safety/power"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -179,7 +179,7 @@ func (n *node) wrongMachine(other inventory.Node) error {
 	reason := fmt.Sprintf("the outlet %s of %s was switched on, and the machine of %s booted", n.outlet.Name(), n.ID(), other.ID())
 	releases := make([]string, 0, 2)
 	for _, one := range []inventory.Node{n.Node, other} {
-		releases = append(releases, wording.Command("provision", "release", one.Name, "--cluster", one.Cluster))
+		releases = append(releases, advice.Release.Of(one.Cluster, one.Name).String())
 	}
 	hint := "fix the cabling or power.parameters of both nodes, then run `" + strings.Join(releases, " && ") + "`"
 	for _, one := range []inventory.Node{n.Node, other} {

@@ -267,6 +267,7 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 	if err := group.Wait(); err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
+	adviseOnOutdatedSecrets(&plan, observed)
 	judgeCorrections(ctx, c, &plan, known)
 	c.judgeJoining(ctx, &plan, known)
 	c.judgeGuards(ctx, &plan, known)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -57,7 +58,7 @@ func awaitsFirstBoot(r store.Node) bool {
 // advisePowerCut names all of them, because etcd is not bootstrapped while any control plane is silent.
 func (u unbooted) advisePowerCut(n inventory.Node) string {
 	if slices.Contains(u.names, n.Name) {
-		command := wording.Command("provision", "install", "--cluster", n.Cluster, "--node", wording.FoldNames(u.waiting), "--reinstall", wording.FoldNames(u.names))
+		command := advice.Install.Of(n.Cluster, wording.FoldNames(u.waiting)).With("--reinstall", wording.FoldNames(u.names)).String()
 		// A silent control plane cannot show that it has no etcd data.
 		return "if the power failed during the installation, and nobody has bootstrapped the cluster by other means, run `" + command + " --accept-data-loss`"
 	}
@@ -74,7 +75,7 @@ func isPoweredOff(ctx context.Context, n *node) bool {
 
 // advisePowerOn is for a node that has its config, and is off.
 func advisePowerOn(n inventory.Node, cut unbooted) string {
-	return fmt.Sprintf("run `provision bmc power on --cluster %s --node %s` first; %s", n.Cluster, n.Name, cut.advisePowerCut(n))
+	return fmt.Sprintf("run %s first; %s", advice.PowerOn.Of(n.Cluster, n.Name).Inline(), cut.advisePowerCut(n))
 }
 
 // recentUnbooted lets the nodes that time out together share one look at their cluster.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -48,8 +49,7 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 			return transition{State: Installed, Step: stepNoNetwork, Message: "runs as " + running.Kubernetes.Name + " in Kubernetes, and is not Ready: the bootstrap steps have stopped"}, nil
 		}
 		if n.defaultGoal && n.awaitsNetwork(running) {
-			return transition{State: Installed, Step: stepNoNetwork, Message: fmt.Sprintf(
-				"runs as %s in Kubernetes, which has no CNI, as set in the machine configs: install the CNI now, with the kubeconfig of `provision cluster kubeconfig %s`", running.Kubernetes.Name, n.Cluster)}, nil
+			return transition{State: Installed, Step: stepNoNetwork, Message: fmt.Sprintf("runs as %s in Kubernetes, which has no CNI, as set in the machine configs: install the CNI now, with the kubeconfig of %s", running.Kubernetes.Name, advice.Kubeconfig.Of(n.Cluster).Inline())}, nil
 		}
 		if n.lastObstacle = notReady(running); n.lastObstacle != "" {
 			if err := tellCauses(ctx, n); err != nil {
@@ -63,7 +63,7 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 			message = "runs its services and registers no Kubernetes node, as set in its machine config"
 		}
 		if len(n.waiting.failures) > 0 { // such as a manifest that Talos cannot read
-			message += ", but " + n.waiting.failureText() + "; see `provision cluster health " + n.Cluster + "`"
+			message += ", but " + n.waiting.failureText() + "; see " + advice.Health.Of(n.Cluster).Inline()
 		}
 		return transition{State: Ready, Message: message}, nil
 	}
@@ -124,7 +124,7 @@ func (n *node) readyFailed(ctx context.Context) (transition, error) {
 	switch crashes := n.waiting.crashes; {
 	case len(crashes) > 0 && crashes[0].Service == "kubelet": // Talos has no log of it before its image is pulled
 		failure.Hint = "check kubernetesVersion and the kubelet's settings for the error that Talos reports; `talosctl dmesg --nodes " + n.host() +
-			"` has more; after a correction, `provision install --cluster " + n.Cluster + "` continues"
+			"` has more; after a correction, " + advice.Install.Of(n.Cluster).Inline() + " continues"
 	case len(crashes) > 0:
 		failure.Hint = fmt.Sprintf("check the machine config for the error that Talos reports; `talosctl logs %s --nodes %s` has the whole log; retry to continue waiting", crashes[0].Service, n.host())
 	case len(n.waiting.failures) > 0:
@@ -132,13 +132,13 @@ func (n *node) readyFailed(ctx context.Context) (transition, error) {
 	case n.waiting.unregistered:
 		failure.Hint = "it has not registered with Kubernetes: check that it can pull " + cmp.Or(n.config.Images()[talos.Kubelet], "the kubelet") +
 			", its time servers, the cluster's endpoint and the flags of the API server; " +
-			"`talosctl logs controller-runtime --nodes " + n.host() + "` has Talos' errors; after a correction, `provision install --cluster " + n.Cluster + "` continues"
+			"`talosctl logs controller-runtime --nodes " + n.host() + "` has Talos' errors; after a correction, " + advice.Install.Of(n.Cluster).Inline() + " continues"
 	case !n.c.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
-		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see `provision cluster bootstrap " + n.Cluster + " --dry-run`, check the CNI's pods and retry"
+		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see " + advice.Bootstrap.Of(n.Cluster).With("--dry-run").Inline() + ", check the CNI's pods and retry"
 	case !n.c.bringsNetwork(n.Cluster):
-		failure.Hint = "the machine configs install no CNI, without which no node is Ready: install one, with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "` and retry"
+		failure.Hint = "the machine configs install no CNI, without which no node is Ready: install one, with the kubeconfig of " + advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
 	case n.config.NetworkFromManifests() && n.waiting.nodeNotReady:
-		failure.Hint = "the CNI may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of `provision cluster kubeconfig " + n.Cluster + "` and retry"
+		failure.Hint = "the CNI may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of " + advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
 	}
 	return transition{}, failure
 }

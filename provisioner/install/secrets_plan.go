@@ -11,6 +11,8 @@ import (
 
 	health "github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -19,6 +21,7 @@ import (
 // withSecrets holds a node that none of the running control planes would admit. That happens while the inventory is ahead of them
 // in a rotation, or behind them after one.
 func (p PlanNode) withSecrets(running runningSecrets) PlanNode {
+	subject := advice.Subject{Cluster: p.node.Cluster}
 	admits := func(config machineconfig.Config) bool { return p.config.JoinObstacle(config) == "" }
 	switch {
 	case !p.getsConfig(), slices.ContainsFunc(running.configs, admits):
@@ -26,18 +29,39 @@ func (p PlanNode) withSecrets(running runningSecrets) PlanNode {
 	case len(running.configs) > 0:
 		f := held(CauseMachineConfig, "it must not join, because its machine config has a different %s than the control planes run", p.config.JoinObstacle(running.configs[0]))
 		if running.configs[0].RotatedSince(p.config) {
-			return p.refuseConfig(f, health.RotatedSecretsHint)
+			return p.refuseConfig(f, health.RotatedSecretsHint.For(subject))
 		}
-		return p.refuseConfig(f, "pull if this checkout is outdated; if a rotation is unfinished, `provision cluster rotate NAME` continues it, and --revert takes it back; otherwise fix its secretsBundle or its patches")
+		return p.refuseConfig(f, advice.Format("pull if this checkout is outdated; if a rotation is unfinished, %s continues it, and --revert takes it back; otherwise fix its secretsBundle or its patches", advice.Rotate.OnCluster()).For(subject))
 	case running.rejected:
-		return p.refuseConfig(held(CauseMachineConfig, "it could not join, because all control planes that stay reject the inventory's credentials"), health.RotatedTalosCAHint)
+		return p.refuseConfig(held(CauseMachineConfig, "it could not join, because all control planes that stay reject the inventory's credentials"), health.RotatedTalosCAHint.For(subject))
 	}
 	return p
 }
 
 func (p PlanNode) refuseConfig(f *Failure, hint string) PlanNode {
-	f.Hint, p.Destroys, p.MayBeInUse = health.FillHint(hint, p.node.Cluster, ""), nil, false
+	f.Hint = hint
+	p.Destroys = nil
+	p.MayBeInUse = false
 	return p.refuse(f)
+}
+
+// adviseOnOutdatedSecrets replaces the advice to wipe the nodes, if all of them reject the inventory's credentials.
+func adviseOnOutdatedSecrets(plan *Plan, observed map[string]*observation.Machine) {
+	var seen health.Observation
+	for _, m := range observed {
+		seen.Nodes = append(seen.Nodes, health.Node{Talos: m.Running})
+	}
+	if !seen.AllReject() {
+		return
+	}
+	for i, p := range plan.Nodes {
+		m := observed[p.node.ID()]
+		if p.Cause == CauseConfigured && !p.Reinstall && m != nil && m.Running.WrongPKI {
+			f := held(p.Cause, "it rejects the inventory's credentials, as all nodes do")
+			f.Hint = health.RotatedTalosCAHint.For(advice.Subject{Cluster: p.Cluster})
+			plan.Nodes[i] = p.refuse(f)
+		}
+	}
 }
 
 // runningSecrets is what the control planes of a cluster have answered.

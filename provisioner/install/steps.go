@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/bootstrap"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -94,7 +95,7 @@ func (c *Controller) carryOutSteps(ctx context.Context, r *run, nodesEnded <-cha
 	}
 	hint := "fix it, and run the same command again, which resumes at this step"
 	if r.Automatic {
-		hint = "fix it, and resume with `provision install --cluster " + r.Cluster + "`"
+		hint = "fix it, and resume with " + advice.Install.Of(r.Cluster).Inline()
 	}
 	event := store.Event{State: string(Failed), Message: "the bootstrap steps have stopped", Cause: string(CauseBootstrap), Error: err.Error(), Hint: hint}
 	r.steps.stopped.Store(new(fmt.Errorf("%w; %s", err, hint)))

@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/bootstrap"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	kube "github.com/talos-provision/provision/provisioner/kubernetes"
 )
@@ -96,7 +97,7 @@ func (c *Controller) judgeSteps(ctx context.Context, plan *Plan) error {
 		case record.Steps[s.Name].Done:
 			entry.Action = StepDone
 			if ran := record.Steps[s.Name].Digest; plan.request.Bootstrap && ran != "" && s.DiffersFrom(ctx, ran) {
-				entry.Reason += "; the step or its files differ from what was applied: to apply it again, run `provision cluster bootstrap " + plan.Cluster + " --step " + s.Name + "`"
+				entry.Reason += "; the step or its files differ from what was applied: to apply it again, run " + advice.Bootstrap.Of(plan.Cluster).With("--step", s.Name).Inline()
 			}
 		}
 		p.mayBringCNI = p.mayBringCNI || entry.Action != StepSkip || !record.Known()
@@ -172,7 +173,7 @@ func (c *Controller) dueSteps(plan *Plan, record bootstrap.Record) (func(name st
 	switch {
 	case request.Bootstrap:
 		if p.requested = true; found && len(unfinished.Nodes) > 0 { // this run would take its place
-			p.problem = fmt.Errorf("run %s of %s has not finished: wait for it, or continue it with `provision install --cluster %[2]s`", unfinished.ID, plan.Cluster)
+			p.problem = fmt.Errorf("run %s of %s has not finished: wait for it, or continue it with %s", unfinished.ID, plan.Cluster, advice.Install.Of(plan.Cluster).Inline())
 		}
 		if len(request.Steps) == 0 {
 			return pending, nil

@@ -8,6 +8,7 @@ import (
 	"cmp"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/pxe/dhcp"
@@ -121,5 +122,5 @@ func (n *node) bootHint(cause Cause) string {
 	if n.silence.progress.SelfTest() && !heard {
 		hint = fmt.Sprintf("POST may take up to %s, which is %d times its bootTimeout", selfTestTimeouts*n.silence.timeout, selfTestTimeouts)
 	}
-	return fmt.Sprintf("%s; to see its screen, run `provision console %s --cluster %s`", hint, n.Name, n.Cluster)
+	return fmt.Sprintf("%s; to see its screen, run %s", hint, advice.Console.Of(n.Cluster, n.Name).Inline())
 }

@@ -11,7 +11,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/config/patches"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -123,7 +123,7 @@ func (j *judge) tellDocuments(p part, documents []document, clash map[string][]s
 // offerMigration names the command that converts all patches, if it works for the node.
 func (j *judge) offerMigration(when string, r patches.Replacement) patches.Replacement {
 	if r.Text != "" && j.node.GeneratesConfig() && j.versionKnown && j.atLeast(kindSince[documentsMark]) {
-		r.Alternative = fmt.Sprintf("%s `%s`", when, wording.Command("provision", "config", "migrate", "--cluster", j.node.Cluster))
+		r.Alternative = fmt.Sprintf("%s `%s`", when, advice.Migrate.Of(j.node.Cluster).String())
 	}
 	return r
 }

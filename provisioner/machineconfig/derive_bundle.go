@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // ImportSecrets returns the secrets bundle of some control planes with the secrets that they run, and the names of those that it
@@ -121,7 +121,7 @@ func (n nodeSecrets) checkFinished() error {
 		remedy := "finish it: make sure that every node has the new CA as its issuing one, " + dropByHand
 		if h.Issuer == w.Issuer {
 			remedy = fmt.Sprintf("the new CA issues nothing yet, so take it back with `%s`, and rotate with `%s`",
-				wording.Command("provision", "config", "apply", "--cluster", n.Node.Cluster, "--allow-breaking", "trust"), wording.Command("provision", "cluster", "rotate", n.Node.Cluster))
+				advice.ConfigApply.Of(n.Node.Cluster).With("--allow-breaking", "trust").String(), advice.Rotate.Of(n.Node.Cluster).String())
 		}
 		return fmt.Errorf("a rotation is half done, because %s accepts a second %s. If `provision cluster rotate` runs elsewhere, pull its commits. If `talosctl rotate-ca` was interrupted, %s",
 			n.Node.Name, titleOf(name), remedy)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/input/secret"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -182,14 +182,14 @@ func retiredTalosconfig(n inventory.Node, file string, b *rotation.Bundle) inven
 	}
 	hint := "renew it with `" + importCommand(n) + "`"
 	if secret.IsCommand(n.Talosconfig) {
-		hint = "store the one that `" + wording.Command("provision", "cluster", "init", n.Cluster) + "` writes, or remove talosconfig from the inventory"
+		hint = "store the one that " + advice.ClusterInit.Of(n.Cluster).Inline() + " writes, or remove talosconfig from the inventory"
 	}
 	return inventory.Findings{findingAt(n, "talosconfig", inventory.Warning, inventory.RuleConfigClient,
 		file+" has a retired Talos CA, so the nodes reject it; provision issues its certificate from the secrets bundle instead", hint)}
 }
 
 func importCommand(n inventory.Node) string {
-	return wording.Command("provision", "cluster", "rotate", n.Cluster, "--from-cluster")
+	return advice.Rotate.Of(n.Cluster).With("--from-cluster").String()
 }
 
 // otherTalosconfigHint allows for `talosctl rotate-ca`, which writes its result over the file talosconfig.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -66,7 +67,7 @@ func (c Config) lostValues(n inventory.Node, running Config) error {
 
 // Completion says how a node gets the values that it lacks.
 func Completion(n inventory.Node) string {
-	return fmt.Sprintf("`provision cluster init %s` completes it", n.Cluster)
+	return fmt.Sprintf("%s completes it", advice.ClusterInit.Of(n.Cluster).Inline())
 }
 
 // unfinished returns the warning about a node that lacks values, and whether the rest of its config is worth

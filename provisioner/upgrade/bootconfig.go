@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -103,7 +104,7 @@ func (f configFault) repeats(other configFault) bool {
 
 // remedy names the patch that has the fault. If the inventory no longer has it, the node only lacks that change.
 func (f configFault) remedy(node inventory.Node, wanted machineconfig.Config, folder string, running Version) string {
-	const apply = "`provision config apply --cluster NAME`"
+	apply := advice.ConfigApply.Of(node.Cluster).Inline()
 	if wanted.Data() == nil {
 		return "before the upgrade, change the node's machine config: " + f.hint
 	}

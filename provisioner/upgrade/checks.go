@@ -18,11 +18,11 @@ var nodeChecks = []nodeCheck{
 }
 
 // checkPresence checks that the node answers, belongs to this cluster, and is ready.
-func checkPresence(_ planner, m Machine, _ *PlanNode) []Finding {
+func checkPresence(p planner, m Machine, _ *PlanNode) []Finding {
 	r := m.Running
 	switch {
 	case !r.Reached:
-		return fromVerdict(m.observed().Absence())
+		return fromVerdict(m.observed().Absence(p.Cluster))
 	case r.Role != ControlPlane && r.Role != Worker:
 		return []Finding{Find(CodeRoleUnknown, m.Name, "it does not report whether it is a control plane")}
 	case r.BootID == "":

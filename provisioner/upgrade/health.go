@@ -1,11 +1,13 @@
 package upgrade
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -28,6 +30,10 @@ func (m Machine) observed() verdict.Node {
 	return n
 }
 
+func (m Machine) subjectIn(cluster string) advice.Subject {
+	return advice.Subject{Cluster: cluster, Node: m.Name, Host: m.Host}
+}
+
 // fromVerdict gives findings their scope. A rollout has remedies of its own for some, such as --exclude.
 func fromVerdict(found ...verdict.Finding) (all []Finding) {
 	for _, f := range found {
@@ -36,7 +42,7 @@ func fromVerdict(found ...verdict.Finding) (all []Finding) {
 			code = CodeUnreachable
 		}
 		converted := Find(code, f.Node, "%s", f.Text)
-		converted.Hint = verdict.ChooseHint(f, converted.Hint)
+		converted.Hint = cmp.Or(f.Hint, converted.Hint)
 		all = append(all, converted)
 	}
 	return all
@@ -45,6 +51,7 @@ func fromVerdict(found ...verdict.Finding) (all []Finding) {
 // healthFindings returns what concerns the whole cluster: etcd and its CAs.
 func (p planner) healthFindings() (found []Finding) {
 	o := p.observation()
+	o.Cluster = p.Cluster
 	if controlPlanes := p.controlPlanes(); len(controlPlanes) > 0 {
 		found = EtcdFindings(controlPlanes, p.Etcd, p.MaxRaftLag)
 	}
@@ -61,10 +68,10 @@ func (p planner) healthFindings() (found []Finding) {
 func checkConvergence(p planner, m Machine, n *PlanNode) []Finding {
 	kind := p.Software.kind()
 	disrupts := len(n.Stops) > 0 && !m.Drift.Live
-	found := verdict.Convergence(m.Name, m.blameRollout())
+	found := verdict.Convergence(m.subjectIn(p.Cluster), m.blameRollout())
 	all := fromVerdict(found...)
 	for i, f := range found {
-		all[i].Hint = verdict.FillHint(all[i].Hint, p.Cluster, m.Host)
+		all[i] = all[i].About(p.Cluster, m.Host)
 		switch {
 		case f.Status == verdict.Healthy, p.NoHealth, m.repair, p.NoDrain && f.Code == verdict.Diagnostic:
 			all[i].Blocks = ScopeNote
@@ -75,7 +82,7 @@ func checkConvergence(p planner, m Machine, n *PlanNode) []Finding {
 		case f.Code == verdict.Retrying, kind.Version == kinds.KubernetesVersion: // all nodes move together
 			all[i].Blocks = ScopeRun
 		case kind.Configures && len(p.Machines) > 1:
-			all[i].Hint += repairAlone(m)
+			all[i].Hint += repairAlone(p.Cluster, m)
 		}
 	}
 	if disrupts && m.Running.Reached && m.Running.Err != nil && !m.repair && !p.NoHealth { // I14

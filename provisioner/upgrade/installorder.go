@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -33,7 +34,7 @@ func (o *installOrder) check(ctx context.Context, seen talos.Running, d talos.De
 		d.BootedEntry = d.DefaultEntry // its disk still boots what it ran before
 	}
 	b := nextBootOf(seen, d, n.ordered)
-	f, refused := b.refusal(r.Node, r.Host, r.Image, r.Target, "run "+resumeHint)
+	f, refused := b.refusal(r.Node, r.Host, r.Image, r.Target, adviseResume(r.Cluster))
 	switch {
 	case seen.BootID != r.BootID:
 		return fmt.Errorf("its boot ID is now %q, and not %s", seen.BootID, r.BootID)
@@ -43,7 +44,7 @@ func (o *installOrder) check(ctx context.Context, seen talos.Running, d talos.De
 	case seen.Stage == stageUpgrading:
 		return talos.ErrUpgradeInProgress
 	case refused:
-		return &failure{verdict: VerdictUnbooted, err: errors.New(f.Text), hint: f.Hint}
+		return &failure{verdict: VerdictUnbooted, err: errors.New(f.Text), hint: advice.Text(f.Hint)}
 	case b.needsOnlyReboot(r.Image, r.Target):
 		if o.instead = (transition{State: Upgrading, Message: b.describeReboot(r.Target)}); b.unknown {
 			n.blindReboots++

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -38,7 +39,7 @@ func breakingFindings(plan Plan) []Finding {
 		return nil
 	}
 	f := Find(CodeConfigBreaking, "", "the change is breaking: %s", strings.Join(harms, "; "))
-	f.Hint = "revert it, or accept it with `provision config apply --cluster " + plan.Cluster + " --allow-breaking " + strings.Join(all, ",") + "`; the daemon never makes such a change"
+	f.Hint = "revert it, or accept it with " + advice.ConfigApply.Of(plan.Cluster).With("--allow-breaking", strings.Join(all, ",")).Inline() + "; the daemon never makes such a change"
 	return []Finding{f}
 }
 

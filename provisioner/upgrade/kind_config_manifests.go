@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/cluster/systempods"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // ComponentManifests is the task in which a control plane brings the objects that Talos keeps in Kubernetes up to date.
@@ -104,13 +105,13 @@ func (n *node) explainManifestFault(ctx context.Context, f *failure) {
 	f.err = fmt.Errorf("%w%s", f.err, fault.Quote())
 	switch {
 	case n.record.Config == "": // an upgrade of Kubernetes has no way back
-		f.hint = "fix the pod's error, and run " + resumeHint
+		f.hint = advice.Format("fix the pod's error, and run %s", resumeHint)
 	case n.r.o.Rotation != nil: // a revert would delete secrets that the nodes have
-		f.hint = "fix the pod's error, and run `provision cluster rotate NAME`"
+		f.hint = advice.Format("fix the pod's error, and run %s", advice.Rotate.OnCluster())
 	default:
-		f.hint = "revert or fix the change, and run `provision config apply --cluster NAME`"
+		f.hint = advice.Format("revert or fix the change, and run %s", advice.ConfigApply.OnCluster())
 	}
-	f.hint += "; `" + fault.Command() + "` has the whole error"
+	f.hint = advice.Format("%s; `%s` has the whole error", f.hint, advice.Text(fault.Command()))
 }
 
 // released reports whether a failed task has left its node in a state that the next change of configs can begin with.

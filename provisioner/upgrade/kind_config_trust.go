@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -48,7 +49,7 @@ func (k configChange) checkTrust(ctx context.Context, s *Survey) []Finding {
 	workersFirst, err := rotation.Order(members, inStep && k.r.o.Rotation.Unissued())
 	if refused := slices.ContainsFunc(s.Machines, func(m Machine) bool { return hasCode(m.Drift.Findings, CodeConfigForbidden) }); err != nil && !refused {
 		f := Find(CodeConfigForbidden, "", "%v", err)
-		f.Hint = "take that step first, or let `provision cluster rotate NAME` take all of them"
+		f.Hint = "take that step first, or let " + advice.Rotate.Of(k.r.o.Cluster).Inline() + " take all of them"
 		found = append(found, f)
 	}
 	s.firstRole = map[bool]string{true: Worker, false: ControlPlane}[workersFirst]

@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -43,4 +44,4 @@ func (n *node) leftovers(ctx context.Context, host string) string {
 	return "; Talos may have created these objects of its new manifests, which stay in the cluster: " + strings.Join(now, ", ")
 }
 
-const leftoversHint = "; if you revert the manifests, then delete their objects with `provision config apply --cluster NAME --manifests prune`, or with kubectl before Talos 1.13"
+var leftoversHint = advice.Format("if you revert the manifests, then delete their objects with %s, or with kubectl before Talos 1.13", advice.ConfigApply.OnCluster("--manifests", "prune"))

@@ -1,14 +1,13 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/verdict"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -84,11 +83,10 @@ func (n *node) Fail(ctx context.Context, err error) error {
 	failed := n.update(ctx, func(r *Record) {
 		r.FailedIn, r.FailedStep = r.State, r.Step
 		r.State, r.Step, r.Message = Failed, "", string(f.verdict)
-		r.Verdict, r.Error, r.Hint = f.verdict, f.err.Error(), cmp.Or(f.hint, remedies[f.verdict].hint)
-		if f.verdict == VerdictManifests && r.Config != "" && f.hint == "" { // that run has ended
-			r.Hint = strings.Replace(r.Hint, "resume --cluster NAME", "config apply --cluster NAME", 1)
-		}
-		r.Hint = verdict.FillHint(r.Hint, r.Cluster, r.Host) + r.repairHint()
+		r.Verdict = f.verdict
+		r.Error = f.err.Error()
+		r.Reverted = errors.Is(f.err, rolloutapi.ErrReverted)
+		r.Hint = f.chooseHint(*r).For(advice.Subject{Cluster: r.Cluster, Node: r.Node, Host: r.Host}) + r.repairHint()
 	})
 	if failed != nil || !n.record.Cordoned || n.r.o.Kubernetes == nil {
 		return failed

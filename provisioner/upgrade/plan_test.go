@@ -439,7 +439,7 @@ func TestNoRefusalOfARotationOffersToExcludeItsNode(t *testing.T) {
 	t.Parallel()
 	for _, code := range upgrade.Codes() {
 		f := upgrade.Find(code, "w-1", "a finding")
-		if hint := rollout.OmitExclude(f.Hint + "; more"); strings.Contains(hint, "or skip") || !strings.HasSuffix(hint, "; more") {
+		if hint := rollout.OmitExclude(string(code), f.Hint); strings.Contains(hint, "or skip") || hint == "" {
 			t.Errorf("%s has the hint %q", code, hint)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/podprobe"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -301,4 +302,4 @@ func (n *node) awaitProbes(ctx context.Context) error {
 	}
 }
 
-const probeHint = resumeHint + " probes it again"
+var probeHint = advice.Format("%s probes it again", resumeHint)

@@ -1,14 +1,13 @@
 package upgrade
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // Code names a reason not to upgrade. Codes are stable, so that programs can read them.
@@ -171,7 +170,7 @@ const (
 // reason says what a code prevents, and what a person can do.
 type reason struct {
 	blocks Scope
-	hint   string
+	hint   advice.Hint
 }
 
 // transient are the codes of conditions that may pass by themselves. A run waits for that, for a limited time.
@@ -185,134 +184,140 @@ var transient = map[Code]bool{
 
 // reasons explains every code, in the same order.
 var reasons = map[Code]reason{
-	CodeHeld:             {ScopeNode, "release it with `provision release NODE --cluster NAME` when the machine may be changed again"},
-	CodeUnreachable:      {ScopeRun, kinds.UnreachableHint.String()},
-	CodeMaintenance:      {ScopeNode, "the machine has no config: install it with `provision install --cluster NAME`, or remove it from the inventory"},
-	CodeWrongCluster:     {ScopeNode, "fix its address in the inventory, or use the talosconfig of its cluster; after `talosctl rotate-ca`, run `provision cluster rotate NAME --from-cluster --talosconfig FILE`"},
-	CodeWrongMachine:     {ScopeRun, "fix ip, serial, uuid, mac or nodeID of the node in the inventory; `provision inventory list` shows which values identify each node"},
-	CodeAddressShared:    {ScopeRun, "give each node its own address in the inventory; a VIP belongs to no node (siderolabs/talos#11830)"},
-	CodeRoleUnknown:      {ScopeRun, "retry; if that does not help, check `talosctl get machinetypes` of the node"},
-	CodeVersionUnknown:   {ScopeNode, "retry; if that does not help, check `talosctl version` of the node"},
-	CodeNotRunning:       {ScopeRun, "wait until `talosctl get machinestatus` shows the node as running and ready, and `talosctl get staticpodstatus` the static pods of a control plane"},
-	CodeDetailsUnknown:   {ScopeNode, "retry; the talosconfig needs the role os:admin to read how the node was installed"},
-	CodeContainer:        {ScopeRun, kinds.ContainerHint.String()},
-	CodePath:             {ScopeRun, "upgrade to each intermediate version with --to, or through all of them with --stops"},
-	CodePatchFirst:       {ScopeNote, "use --stops to install that patch first"},
-	CodePathUnknown:      {ScopeRun, "correct the target, or specify each intermediate version with --to; the Image Factory lists its versions under /versions"},
-	CodeReleasesBuiltIn:  {ScopeNote, "compare the intermediate versions with the Image Factory's list under /versions; if that has newer ones, specify each with --to"},
-	CodeReleasesKept:     {ScopeNote, "there may be newer patches; to use them, let this host reach the Image Factory (assets.factory)"},
-	CodeDowngrade:        {ScopeRun, "choose a version that is not older than that of any node, or downgrade the nodes with --downgrade"},
-	CodeIncompatible:     {ScopeRun, "upgrade to an intermediate version first"},
-	CodeTalosTooNew:      {ScopeRun, "update provision, and restart the daemon if one is running"},
-	CodeKubernetes:       {ScopeRun, "first upgrade Kubernetes with --kubernetes to a version that the target supports, or choose another target"},
-	CodeKubernetesAPI:    {ScopeRun, "pass a --kubeconfig that reaches the Kubernetes API, or use --no-drain to proceed without evicting pods"},
-	CodeKubernetesUnsure: {ScopeRun, "specify the version with --running-kubernetes"},
-	CodeSchematic:        {ScopeNode, "give the node a schematic or schematicID in the inventory; otherwise it would lose its extensions"},
-	CodeSchematicChanges: {ScopeNote, "the inventory asks for it; remove schematic and schematicID there to keep the running schematic"},
-	CodeSecureBootSwitch: {ScopeNode, "an upgrade cannot switch Secure Boot (siderolabs/talos#9245): fix secureBoot in the inventory, or reinstall the node"},
-	CodeSecureBootUnsure: {ScopeNode, "retry; if that does not help, check `talosctl get securitystate` of the node"},
-	CodeKernelArgs:       {ScopeNote, "put the arguments into the schematic, because Talos will remove the legacy API"},
-	CodeKernelArgsDrop:   {ScopeNode, "put the arguments into the schematic, or omit --api"},
-	CodeConfigRefused:    {ScopeNode, "before the upgrade, put the arguments into the schematic, or set grubUseUKICmdline: false in the machine config"},
-	CodeEtcdImage:        {ScopeRun, "before the upgrade, remove cluster.etcd.image from the machine config or set an etcd 3.6 image there, and wait until etcd runs it; to downgrade from 3.7, first run `talosctl etcd downgrade enable 3.6`"},
-	CodeEtcdDowngrade:    {ScopeRun, "lower the storage version first with `talosctl etcd downgrade enable`; on the way to Talos 1.10, you can pin cluster.etcd.image instead"},
-	CodeEtcdUnreachable:  {ScopeRun, "wait until `talosctl etcd members` succeeds on a control plane"},
+	CodeHeld:             {ScopeNode, advice.Format("release it with %s when the machine may be changed again", advice.Release.OnNode())},
+	CodeUnreachable:      {ScopeRun, advice.Text(kinds.UnreachableHint.String())},
+	CodeMaintenance:      {ScopeNode, advice.Format("the machine has no config: install it with %s, or remove it from the inventory", advice.Install.OnCluster())},
+	CodeWrongCluster:     {ScopeNode, advice.Format("fix its address in the inventory, or use the talosconfig of its cluster; after `talosctl rotate-ca`, run %s", advice.Rotate.OnCluster("--from-cluster", "--talosconfig", "FILE"))},
+	CodeWrongMachine:     {ScopeRun, advice.Text("fix ip, serial, uuid, mac or nodeID of the node in the inventory; `provision inventory list` shows which values identify each node")},
+	CodeAddressShared:    {ScopeRun, advice.Text("give each node its own address in the inventory; a VIP belongs to no node (siderolabs/talos#11830)")},
+	CodeRoleUnknown:      {ScopeRun, advice.Text("retry; if that does not help, check `talosctl get machinetypes` of the node")},
+	CodeVersionUnknown:   {ScopeNode, advice.Text("retry; if that does not help, check `talosctl version` of the node")},
+	CodeNotRunning:       {ScopeRun, advice.Text("wait until `talosctl get machinestatus` shows the node as running and ready, and `talosctl get staticpodstatus` the static pods of a control plane")},
+	CodeDetailsUnknown:   {ScopeNode, advice.Text("retry; the talosconfig needs the role os:admin to read how the node was installed")},
+	CodeContainer:        {ScopeRun, advice.Text("restart the container with its runtime, such as `docker restart`")},
+	CodePath:             {ScopeRun, advice.Text("upgrade to each intermediate version with --to, or through all of them with --stops")},
+	CodePatchFirst:       {ScopeNote, advice.Text("use --stops to install that patch first")},
+	CodePathUnknown:      {ScopeRun, advice.Text("correct the target, or specify each intermediate version with --to; the Image Factory lists its versions under /versions")},
+	CodeReleasesBuiltIn:  {ScopeNote, advice.Text("compare the intermediate versions with the Image Factory's list under /versions; if that has newer ones, specify each with --to")},
+	CodeReleasesKept:     {ScopeNote, advice.Text("there may be newer patches; to use them, let this host reach the Image Factory (assets.factory)")},
+	CodeDowngrade:        {ScopeRun, advice.Text("choose a version that is not older than that of any node, or downgrade the nodes with --downgrade")},
+	CodeIncompatible:     {ScopeRun, advice.Text("upgrade to an intermediate version first")},
+	CodeTalosTooNew:      {ScopeRun, advice.Text("update provision, and restart the daemon if one is running")},
+	CodeKubernetes:       {ScopeRun, advice.Text("first upgrade Kubernetes with --kubernetes to a version that the target supports, or choose another target")},
+	CodeKubernetesAPI:    {ScopeRun, advice.Text("pass a --kubeconfig that reaches the Kubernetes API, or use --no-drain to proceed without evicting pods")},
+	CodeKubernetesUnsure: {ScopeRun, advice.Text("specify the version with --running-kubernetes")},
+	CodeSchematic:        {ScopeNode, advice.Text("give the node a schematic or schematicID in the inventory; otherwise it would lose its extensions")},
+	CodeSchematicChanges: {ScopeNote, advice.Text("the inventory asks for it; remove schematic and schematicID there to keep the running schematic")},
+	CodeSecureBootSwitch: {ScopeNode, advice.Text("an upgrade cannot switch Secure Boot (siderolabs/talos#9245): fix secureBoot in the inventory, or reinstall the node")},
+	CodeSecureBootUnsure: {ScopeNode, advice.Text("retry; if that does not help, check `talosctl get securitystate` of the node")},
+	CodeKernelArgs:       {ScopeNote, advice.Text("put the arguments into the schematic, because Talos will remove the legacy API")},
+	CodeKernelArgsDrop:   {ScopeNode, advice.Text("put the arguments into the schematic, or omit --api")},
+	CodeConfigRefused:    {ScopeNode, advice.Text("before the upgrade, put the arguments into the schematic, or set grubUseUKICmdline: false in the machine config")},
+	CodeEtcdImage:        {ScopeRun, advice.Text("before the upgrade, remove cluster.etcd.image from the machine config or set an etcd 3.6 image there, and wait until etcd runs it; to downgrade from 3.7, first run `talosctl etcd downgrade enable 3.6`")},
+	CodeEtcdDowngrade:    {ScopeRun, advice.Text("lower the storage version first with `talosctl etcd downgrade enable`; on the way to Talos 1.10, you can pin cluster.etcd.image instead")},
+	CodeEtcdUnreachable:  {ScopeRun, advice.Text("wait until `talosctl etcd members` succeeds on a control plane")},
 	CodeEtcdMembers:      {ScopeRun, verdict.EtcdMembers.Hint()},
-	CodeEtcdTwo:          {ScopeRun, "two members cannot lose one: add a third control plane, or remove one with `talosctl etcd leave`"},
+	CodeEtcdTwo:          {ScopeRun, advice.Text("two members cannot lose one: add a third control plane, or remove one with `talosctl etcd leave`")},
 	CodeEtcdLearner:      {ScopeRun, verdict.EtcdLearner.Hint()},
 	CodeEtcdAlarm:        {ScopeRun, verdict.EtcdAlarm.Hint()},
 	CodeEtcdErrors:       {ScopeRun, verdict.EtcdErrors.Hint()},
 	CodeEtcdNoLeader:     {ScopeRun, verdict.EtcdNoLeader.Hint()},
 	CodeEtcdLeaders:      {ScopeRun, verdict.EtcdLeaders.Hint()},
 	CodeEtcdLag:          {ScopeRun, verdict.EtcdLag.Hint()},
-	CodeNotRegistered:    {ScopeRun, kinds.NotRegisteredHint.String()},
-	CodeNotReady:         {ScopeRun, kinds.NotReadyHint.String()},
-	CodeNodeDoubled:      {ScopeNote, "delete the old Node object with `kubectl delete node`; a changed hostname leaves one behind (siderolabs/talos#10760)"},
-	CodeNodeForeign:      {ScopeNote, "add it to the inventory to include it in rollouts"},
-	CodeCordoned:         {ScopeNote, "it stays cordoned, because provision only uncordons what it cordoned itself"},
-	CodeBudget:           {ScopeNote, "nothing, if an operator lifts the budget after the cordon; otherwise the drain waits for upgrade.drainTimeout, and fails; the budget may be protecting data, so wait until its application has recovered or has another replica, or add a check to upgrade.checks"},
-	CodeServesAPI:        {ScopeNote, "to reach Kubernetes during its turn, pass a --kubeconfig with an address that several control planes share"},
-	CodeDowntime:         {ScopeNote, "nothing, if they may be down; otherwise first give them another Ready replica on another node, or remove the annotation that the note names"},
-	CodeSingleNode:       {ScopeRun, "use --single-node to accept that etcd and the Kubernetes API are unavailable while it reboots"},
-	CodeCanaryUnknown:    {ScopeRun, "with --canary, name nodes of this cluster that are part of the rollout"},
-	CodeCanaryHeld:       {ScopeRun, "delete these pods, or choose another canary"},
-	CodeNetBoot:          {ScopeNode, "upgrade it without --method pxe, or fix the reported problem in the inventory"},
-	CodeUnbooted:         {ScopeNode, discardHint + "; then " + repeatHint},
-	CodeInstallUnapplied: {ScopeNote, "first run `provision config apply --cluster NAME`; otherwise the key only takes effect in the following upgrade"},
-	CodeAccessExpires:    {ScopeNote, "set the new talosconfig in the inventory"},
-	CodeNoClientAuth:     {ScopeRun, "set the new talosconfig in the inventory; otherwise the upgraded nodes would be unreachable"},
-	CodeHealth:           {ScopeRun, "run `talosctl health` to see more; --no-health skips it"},
-	CodeFailing:          {ScopeNode, verdict.Failing.Hint() + "; --no-health ignores it"},
+	CodeNotRegistered:    {ScopeRun, advice.Text(kinds.NotRegisteredHint.String())},
+	CodeNotReady:         {ScopeRun, advice.Text(kinds.NotReadyHint.String())},
+	CodeNodeDoubled:      {ScopeNote, advice.Text("delete the old Node object with `kubectl delete node`; a changed hostname leaves one behind (siderolabs/talos#10760)")},
+	CodeNodeForeign:      {ScopeNote, advice.Text("add it to the inventory to include it in rollouts")},
+	CodeCordoned:         {ScopeNote, advice.Text("it stays cordoned, because provision only uncordons what it cordoned itself")},
+	CodeBudget:           {ScopeNote, advice.Text("nothing, if an operator lifts the budget after the cordon; otherwise the drain waits for upgrade.drainTimeout, and fails; the budget may be protecting data, so wait until its application has recovered or has another replica, or add a check to upgrade.checks")},
+	CodeServesAPI:        {ScopeNote, advice.Text("to reach Kubernetes during its turn, pass a --kubeconfig with an address that several control planes share")},
+	CodeDowntime:         {ScopeNote, advice.Text("nothing, if they may be down; otherwise first give them another Ready replica on another node, or remove the annotation that the note names")},
+	CodeSingleNode:       {ScopeRun, advice.Text("use --single-node to accept that etcd and the Kubernetes API are unavailable while it reboots")},
+	CodeCanaryUnknown:    {ScopeRun, advice.Text("with --canary, name nodes of this cluster that are part of the rollout")},
+	CodeCanaryHeld:       {ScopeRun, advice.Text("delete these pods, or choose another canary")},
+	CodeNetBoot:          {ScopeNode, advice.Text("upgrade it without --method pxe, or fix the reported problem in the inventory")},
+	CodeUnbooted:         {ScopeNode, advice.Format("%s; then "+repeatHint, discardHint)},
+	CodeInstallUnapplied: {ScopeNote, advice.Format("first run %s; otherwise the key only takes effect in the following upgrade", advice.ConfigApply.OnCluster())},
+	CodeAccessExpires:    {ScopeNote, advice.Text("set the new talosconfig in the inventory")},
+	CodeNoClientAuth:     {ScopeRun, advice.Text("set the new talosconfig in the inventory; otherwise the upgraded nodes would be unreachable")},
+	CodeHealth:           {ScopeRun, advice.Text("run `talosctl health` to see more; --no-health skips it")},
+	CodeFailing:          {ScopeNode, advice.Format("%s; --no-health ignores it", verdict.Failing.Hint())},
 	CodeRetrying:         {ScopeNode, verdict.Retrying.Hint()},
-	CodeDiagnostic:       {ScopeNode, verdict.Diagnostic.Hint() + "; --no-health ignores it"},
+	CodeDiagnostic:       {ScopeNode, advice.Format("%s; --no-health ignores it", verdict.Diagnostic.Hint())},
 	CodeEtcdSize:         {ScopeNote, verdict.EtcdSize.Hint()},
 	CodeEtcdFull:         {ScopeRun, verdict.QuotaHint},
-	CodeExpires:          {ScopeNote, "rotate it with `provision cluster rotate NAME`, unless it is the etcd CA"},
-	CodeExpired:          {ScopeNote, "`provision cluster health` has the remedy for each CA"},
-	CodeCheckPassed:      {ScopeNote, "nothing; the check runs again before and after each node"},
-	CodeCheckFailed:      {ScopeRun, "fix what the check reports, then retry; the check is in upgrade.checks"},
-	CodeHookFailed:       {ScopeRun, "run this step of upgrade.hooks manually to see why it fails, then run " + resumeHint},
-	CodeSnapshot:         {ScopeRun, "check the backup storage and `talosctl etcd status`, then run " + resumeHint + "; its --no-snapshot goes on without one"},
-	CodeNoSnapshot:       {ScopeNote, "nothing; a restore would lose all changes since the latest backup"},
-	CodeUnfinished:       {ScopeRun, resumeHint + " continues it, or ends it if the inventory no longer asks for it"},
-	CodeBusy:             {ScopeRun, "wait for it to finish, or stop it with `provision stop`"},
-	CodeStillExcluded:    {ScopeNote, "finish this rollout, then start another one for these nodes"},
-	CodeNeedsUncordon:    {ScopeRun, "continue without --no-drain"},
+	CodeExpires:          {ScopeNote, advice.Format("rotate it with %s, unless it is the etcd CA", advice.Rotate.OnCluster())},
+	CodeExpired:          {ScopeNote, advice.Text("`provision cluster health` has the remedy for each CA")},
+	CodeCheckPassed:      {ScopeNote, advice.Text("nothing; the check runs again before and after each node")},
+	CodeCheckFailed:      {ScopeRun, advice.Text("fix what the check reports, then retry; the check is in upgrade.checks")},
+	CodeHookFailed:       {ScopeRun, advice.Format("run this step of upgrade.hooks manually to see why it fails, then run %s", resumeHint)},
+	CodeSnapshot:         {ScopeRun, advice.Format("check the backup storage and `talosctl etcd status`, then run %s; its --no-snapshot goes on without one", resumeHint)},
+	CodeNoSnapshot:       {ScopeNote, advice.Text("nothing; a restore would lose all changes since the latest backup")},
+	CodeUnfinished:       {ScopeRun, advice.Format("%s continues it, or ends it if the inventory no longer asks for it", resumeHint)},
+	CodeBusy:             {ScopeRun, advice.Text("wait for it to finish, or stop it with `provision stop`")},
+	CodeStillExcluded:    {ScopeNote, advice.Text("finish this rollout, then start another one for these nodes")},
+	CodeNeedsUncordon:    {ScopeRun, advice.Text("continue without --no-drain")},
 
-	CodeKubernetesPath:      {ScopeRun, "upgrade to each intermediate version with --kubernetes, or through all of them with --stops"},
-	CodeKubernetesDowngrade: {ScopeRun, "choose a version that is not older than that of any node; Kubernetes cannot be downgraded"},
-	CodeTalosUnsupported:    {ScopeRun, "first upgrade Talos to a version that supports this Kubernetes, or choose another target"},
-	CodeComponentsUnknown:   {ScopeRun, "retry; the talosconfig needs the role os:admin to read the Kubernetes images"},
-	CodeComponentImage:      {ScopeRun, "in the machine config, give the image a tag that is a release version, such as v1.36.3"},
-	CodeKubeletSkew:         {ScopeRun, "first upgrade the kubelet of this node to a version that the API server supports"},
-	CodeControlPlaneLeftOut: {ScopeRun, "exclude workers only; release a held control plane with `provision release NODE --cluster NAME`"},
-	CodeObsolete:            {ScopeRun, "before the upgrade, remove it from the machine config, or migrate to the newer API"},
-	CodeObsoleteUnknown:     {ScopeRun, "retry; the kubeconfig needs a user who may read the metrics of the API server"},
-	CodeManifest:            {ScopeNote, "to delete nothing, use --manifests apply; to change none of these objects, use --manifests skip"},
-	CodeVIPMoves:            {ScopeNote, "nothing; its pods keep running, and clients of the VIP reconnect"},
+	CodeKubernetesPath:      {ScopeRun, advice.Text("upgrade to each intermediate version with --kubernetes, or through all of them with --stops")},
+	CodeKubernetesDowngrade: {ScopeRun, advice.Text("choose a version that is not older than that of any node; Kubernetes cannot be downgraded")},
+	CodeTalosUnsupported:    {ScopeRun, advice.Text("first upgrade Talos to a version that supports this Kubernetes, or choose another target")},
+	CodeComponentsUnknown:   {ScopeRun, advice.Text("retry; the talosconfig needs the role os:admin to read the Kubernetes images")},
+	CodeComponentImage:      {ScopeRun, advice.Text("in the machine config, give the image a tag that is a release version, such as v1.36.3")},
+	CodeKubeletSkew:         {ScopeRun, advice.Text("first upgrade the kubelet of this node to a version that the API server supports")},
+	CodeControlPlaneLeftOut: {ScopeRun, advice.Format("exclude workers only; release a held control plane with %s", advice.Release.OnNode())},
+	CodeObsolete:            {ScopeRun, advice.Text("before the upgrade, remove it from the machine config, or migrate to the newer API")},
+	CodeObsoleteUnknown:     {ScopeRun, advice.Text("retry; the kubeconfig needs a user who may read the metrics of the API server")},
+	CodeManifest:            {ScopeNote, advice.Text("to delete nothing, use --manifests apply; to change none of these objects, use --manifests skip")},
+	CodeVIPMoves:            {ScopeNote, advice.Text("nothing; its pods keep running, and clients of the VIP reconnect")},
 
-	CodeConfigUnknown:   {ScopeRun, kinds.ConfigUnknownHint.String()},
-	CodeConfigForbidden: {ScopeRun, "pull, or fix the node's role, secretsBundle or patches; `provision cluster rotate NAME` replaces secrets, and only --reinstall changes a role or the disk encryption"},
-	CodeConfigInvalid:   {ScopeRun, "fix the config; if it needs a newer Talos, upgrade first"},
-	CodeConfigWarning:   {ScopeNote, "`provision inventory validate` shows where it is set"},
-	CodeConfigUndone:    {ScopeRun, "fix the patch; if the cause was elsewhere, " + resumeHint + " tries it again"},
-	CodeAddressTaken:    {ScopeNode, "give the node a free address; it follows when the other node has moved"},
-	CodeHoldsVIP:        {ScopeNote, "nothing; as a canary, choose another control plane"},
-	CodeAPIRestarts:     {ScopeNote, "nothing; pods keep running"},
-	CodeNeverReady:      {ScopeNote, "finish its installation with `provision install --cluster NAME`, which also sends a corrected config or Kubernetes version"},
-	CodeRepair:          {ScopeNote, "if its config or version is not the cause, skip the node with --exclude"},
-	CodeQuorum:          {ScopeRun, "bring the other members back first; `talosctl etcd status` shows them"},
+	CodeConfigUnknown:   {ScopeRun, advice.Text(kinds.ConfigUnknownHint.String())},
+	CodeConfigForbidden: {ScopeRun, advice.Format("pull, or fix the node's role, secretsBundle or patches; %s replaces secrets, and only --reinstall changes a role or the disk encryption", advice.Rotate.OnCluster())},
+	CodeConfigInvalid:   {ScopeRun, advice.Text("fix the config; if it needs a newer Talos, upgrade first")},
+	CodeConfigWarning:   {ScopeNote, advice.Text("`provision inventory validate` shows where it is set")},
+	CodeConfigUndone:    {ScopeRun, advice.Format("fix the patch; if the cause was elsewhere, %s tries it again", resumeHint)},
+	CodeAddressTaken:    {ScopeNode, advice.Text("give the node a free address; it follows when the other node has moved")},
+	CodeHoldsVIP:        {ScopeNote, advice.Text("nothing; as a canary, choose another control plane")},
+	CodeAPIRestarts:     {ScopeNote, advice.Text("nothing; pods keep running")},
+	CodeNeverReady:      {ScopeNote, advice.Format("finish its installation with %s, which also sends a corrected config or Kubernetes version", advice.Install.OnCluster())},
+	CodeRepair:          {ScopeNote, advice.Text("if its config or version is not the cause, skip the node with --exclude")},
+	CodeQuorum:          {ScopeRun, advice.Text("bring the other members back first; `talosctl etcd status` shows them")},
 
-	CodeConfigBreaking: {ScopeRun, "revert it, or accept it by name with `provision config apply --allow-breaking`; the daemon never makes such a change"},
-	CodeEndpointDead:   {ScopeRun, "fix the endpoint, or first set up its DNS name, load balancer or VIP; a new VIP needs a rollout of its own"},
+	CodeConfigBreaking: {ScopeRun, advice.Text("revert it, or accept it by name with `provision config apply --allow-breaking`; the daemon never makes such a change")},
+	CodeEndpointDead:   {ScopeRun, advice.Text("fix the endpoint, or first set up its DNS name, load balancer or VIP; a new VIP needs a rollout of its own")},
 
-	CodeMemberLeftOut: {ScopeRun, "release or include the node, add it to the inventory, or remove it from the cluster; then retry"},
-	CodeStalePods:     {ScopeNote, "restart them; a pod that reloads its CA and its token needs nothing"},
+	CodeMemberLeftOut: {ScopeRun, advice.Text("release or include the node, add it to the inventory, or remove it from the cluster; then retry")},
+	CodeStalePods:     {ScopeNote, advice.Text("restart them; a pod that reloads its CA and its token needs nothing")},
 
-	CodePending:          {ScopeNote, "`provision config diff` shows it until then"},
-	CodeNotVerified:      {ScopeNote, "check their effect yourself, or add a check to upgrade.checks"},
-	CodeTwoCommits:       {ScopeNote, "if the kubelet needs one of the manifests, such as an approver for its certificates, apply that in a commit of its own first"},
-	CodeManifestsSkipped: {ScopeNote, "apply them later with `provision config apply --cluster NAME --manifests apply`, on all control planes"},
+	CodePending:          {ScopeNote, advice.Text("`provision config diff` shows it until then")},
+	CodeNotVerified:      {ScopeNote, advice.Text("check their effect yourself, or add a check to upgrade.checks")},
+	CodeTwoCommits:       {ScopeNote, advice.Text("if the kubelet needs one of the manifests, such as an approver for its certificates, apply that in a commit of its own first")},
+	CodeManifestsSkipped: {ScopeNote, advice.Format("apply them later with %s, on all control planes", advice.ConfigApply.OnCluster("--manifests", "apply"))},
 }
 
 // Find makes a finding. Its scope and hint follow from the code.
 func Find(code Code, node, format string, args ...any) Finding {
 	r := reasons[code]
-	return Finding{Code: code, Blocks: r.blocks, Node: node, Text: fmt.Sprintf(format, args...), Hint: r.hint}
+	return Finding{Code: code, Blocks: r.blocks, Node: node, Text: fmt.Sprintf(format, args...), Hint: r.hint.For(advice.Subject{Node: node})}
 }
 
-// in puts the names into the commands of a hint, so that they can be run as they stand.
-func (f Finding) in(cluster string) Finding {
-	f.Hint = strings.NewReplacer(" NODE ", " "+cmp.Or(f.Node, "NODE")+" ", "--cluster NAME", "--cluster "+cluster, "defrag NAME", "defrag "+cluster, "rotate NAME", "rotate "+cluster).Replace(f.Hint)
+// in is About for a finding whose hint needs no address.
+func (f Finding) in(cluster string) Finding { return f.About(cluster, "") }
+
+// About gives a finding the usual hint of its code for a cluster, which Find does not know. A more specific hint stays.
+func (f Finding) About(cluster, host string) Finding {
+	usual := reasons[f.Code].hint
+	if f.Hint == usual.For(advice.Subject{Node: f.Node}) {
+		f.Hint = usual.For(advice.Subject{Cluster: cluster, Node: f.Node, Host: host})
+	}
 	return f
 }
 
-// nameHints does so for all findings of the plan.
+// nameHints calls in for all findings of the plan.
 func (p *Plan) nameHints(cluster string) {
 	fill := func(findings []Finding) {
 		for i, f := range findings {
 			if p.Rotation != nil {
-				f.Hint = kinds.OmitExclude(f.Hint)
+				f.Hint = kinds.OmitExclude(string(f.Code), f.Hint)
 			}
 			findings[i] = f.in(cluster)
 		}

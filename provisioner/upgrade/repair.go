@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -79,11 +80,11 @@ func checkRepair(p planner, m Machine, _ *PlanNode) []Finding {
 }
 
 // repairAlone completes the hint for a node that the gates keep from its new config.
-func repairAlone(m Machine) string {
+func repairAlone(cluster string, m Machine) string {
 	if m.Installing {
-		return "; it was never seen Ready, so send its config with `provision install --cluster NAME`"
+		return "; it was never seen Ready, so send its config with " + advice.Install.Of(cluster).Inline()
 	}
-	return "; if its config is the cause, repair it alone with `provision config apply --cluster NAME --node " + m.Name + "`"
+	return "; if its config is the cause, repair it alone with " + advice.ConfigApply.Of(cluster, m.Name).Inline()
 }
 
 // allowRepairs turns the findings about health into notes if the plan begins with a repair. Otherwise it says how to ask for one.
@@ -95,9 +96,9 @@ func (p planner) allowRepairs(plan *Plan) {
 			switch {
 			case i < 0:
 			case len(n.Keys) > 0:
-				n.Findings[i].Hint += repairAlone(n.machine)
+				n.Findings[i].Hint += repairAlone(p.Cluster, n.machine)
 			case p.Software == SoftwareTalos && len(n.Stops) > 0:
-				n.Findings[i].Hint += "; if its Talos version is the cause, upgrade it alone with `provision upgrade --cluster NAME --node " + n.Node + " --to " + p.Target.String() + "`"
+				n.Findings[i].Hint += "; if its Talos version is the cause, upgrade it alone with " + advice.Upgrade.Of(p.Cluster, n.Node).With("--to", p.Target.String()).Inline()
 			}
 		}
 		return
@@ -153,7 +154,7 @@ func quorumFindings(s Survey, name string, seen talos.Running, reboots bool, max
 // isWorkingMember reports whether a control plane shows no sign of the failure for which it is repaired.
 func (s Survey) isWorkingMember(name string, seen talos.Running) bool {
 	etcdWorks := s.Etcd.Status[name].Err == nil && !s.Etcd.NoSpace()
-	return etcdWorks && verdict.Unready(seen) == "" && len(verdict.Unconverged(name, seen)) == 0
+	return etcdWorks && verdict.Unready(seen) == "" && len(verdict.Unconverged(advice.Subject{Node: name}, seen)) == 0
 }
 
 // asRepair completes the first record of a turn. A repair takes over the cordon of the turn that has failed.
@@ -256,5 +257,5 @@ func (r Record) repairHint() string {
 	if !r.mayRunConfig() || !slices.Contains([]Verdict{VerdictNotReady, VerdictUnfit, VerdictStranded, VerdictWorkloads}, r.Verdict) {
 		return ""
 	}
-	return "; if the new config is the cause, revert or fix it, and `provision config apply --cluster " + r.Cluster + "` repairs the node"
+	return "; if the new config is the cause, revert or fix it, and " + advice.ConfigApply.Of(r.Cluster).Inline() + " repairs the node"
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -91,7 +92,9 @@ func (s Survey) ails(m Machine) bool {
 }
 
 // unconverged reports whether Talos has not carried out the node's config.
-func (m Machine) unconverged() bool { return len(verdict.Unconverged(m.Name, m.blameRollout())) > 0 }
+func (m Machine) unconverged() bool {
+	return len(verdict.Unconverged(advice.Subject{Node: m.Name}, m.blameRollout())) > 0
+}
 
 // mayRunConfig reports whether a turn that has not ended well may have left its config on the node.
 func (r Record) mayRunConfig() bool {

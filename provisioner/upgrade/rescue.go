@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/talos-provision/provision/internal/safety/approval"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -23,7 +23,7 @@ func (n *node) rescue(ctx context.Context, seen talos.Running) (transition, erro
 		return transition{}, Failure(VerdictGone, "it did not come back, even after a power cycle; its power is %s: %w", power, seen.Err)
 	case !n.r.o.BMCRescue && power == "Off": // the error of the connection would only guess
 		return transition{}, Failure(VerdictGone, "it did not come back, because it is powered off: run `%s`",
-			wording.Command("provision", "bmc", "power", "on", "--cluster", n.r.o.Cluster, "--node", n.record.Node))
+			advice.PowerOn.Of(n.r.o.Cluster, n.record.Node).String())
 	case !n.r.o.BMCRescue:
 		return transition{}, Failure(VerdictGone, "it did not come back; its power is %s: %w", power, seen.Err)
 	}

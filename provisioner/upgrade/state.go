@@ -109,6 +109,8 @@ type Record struct {
 	Verdict    Verdict `json:"verdict,omitempty"`
 	FailedIn   State   `json:"failedIn,omitempty"`
 	FailedStep string  `json:"failedStep,omitempty"`
+	// Reverted means that Error only says that the inventory has taken the change back.
+	Reverted bool `json:"reverted,omitempty"`
 	// Failure is the error of an earlier attempt in this turn. It stays until the node is upgraded, or fails again.
 	Failure string `json:"failure,omitempty"`
 

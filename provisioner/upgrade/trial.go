@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -117,7 +118,7 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 	case errors.Is(err, errUnhealthy):
 		f := &failure{verdict: VerdictUndone, err: fmt.Errorf("%w; it has rolled back to its previous config, and responds at %s%s", err, back, left)}
 		if left != "" {
-			f.hint = remedies[VerdictUndone].hint + leftoversHint
+			f.hint = advice.Format("%s; %s", remedies[VerdictUndone].hint, leftoversHint)
 		}
 		return transition{}, f
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -101,10 +102,14 @@ func (b nextBoot) needsOnlyReboot(image string, target Version) bool {
 	return b.ordered == image && (b.unknown || b.unbooted != "" && v == target)
 }
 
-const (
-	discardHint = "drain it, and discard that installation with `talosctl rollback --endpoints HOST --nodes HOST`, which reboots it"
-	repeatHint  = "repeat the command"
+const repeatHint = "repeat the command"
+
+var (
+	discardHint = advice.Format("drain it, and discard that installation with %s, which reboots it", advice.TalosctlDirect("rollback"))
+	bootHint    = advice.Format("drain it, and boot what is on its disk with %s", advice.TalosctlDirect("reboot"))
 )
+
+func adviseResume(cluster string) string { return "run " + advice.Resume.Of(cluster).Inline() }
 
 // refusal returns the reason why a node can neither install an image nor just reboot into it. then says how to go on after the remedy.
 func (b nextBoot) refusal(node, host, image string, target Version, then string) (f Finding, refused bool) {
@@ -114,22 +119,16 @@ func (b nextBoot) refusal(node, host, image string, target Version, then string)
 		return f, false
 	case b.unbooted != "":
 		f = Find(CodeUnbooted, node, "it has installed %s without booting it, and that is not known to be %s; %s", b.unbooted, image, harm)
-		f.Hint = discardHint
+		f.Hint = discardHint.For(advice.Subject{Host: host})
 	case b.unknown && b.ordered != "":
 		f = Find(CodeUnbooted, node, "it may have installed %s without booting it; %s", b.ordered, harm)
 		// If nothing was installed, a rollback would boot an older version.
-		f.Hint = "drain it, and boot what is on its disk with `talosctl reboot --endpoints HOST --nodes HOST`"
+		f.Hint = bootHint.For(advice.Subject{Host: host})
 	default:
 		return f, false
 	}
 	f.Hint += "; then " + then
-	return f.at(host), true
-}
-
-// at puts the address of a node into the commands of a hint.
-func (f Finding) at(host string) Finding {
-	f.Hint = strings.ReplaceAll(f.Hint, " HOST", " "+host)
-	return f
+	return f, true
 }
 
 func (m Machine) nextBoot() nextBoot {
@@ -152,8 +151,8 @@ func noteUnbooted(_ planner, m Machine, _ *PlanNode) []Finding {
 	}
 	f := Find(CodeUnbooted, m.Name, "it has installed %s, and starts that at its next reboot", b.unbooted)
 	f.Blocks = ScopeNote
-	f.Hint = discardHint
-	return []Finding{f.at(m.Host)}
+	f.Hint = discardHint.For(advice.Subject{Host: m.Host})
+	return []Finding{f}
 }
 
 // resumeFindings are those of a task that resumes before or in its installation. It comes first, so a refusal blocks the run.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -47,54 +48,72 @@ const (
 
 // remedy says what to do after a failure.
 type remedy struct {
-	hint string
+	hint advice.Hint
 	// resume is the state in which the turn resumes. Empty means the state that failed.
 	resume State
 }
 
 // resumeHint is the one command that continues every kind of rollout.
-const resumeHint = "`provision resume --cluster NAME`"
+var resumeHint = advice.Resume.OnCluster()
 
 // remedies are for every verdict that is a failure.
 var remedies = map[Verdict]remedy{
-	VerdictRolledBack:     {"the new version failed to boot, and Talos rolled back to the old one: check the machine's console while it boots the new version; " + resumeHint + " installs it again", Drained},
-	VerdictNeverRebooted:  {"something prevents the shutdown: check the machine's console; " + resumeHint + " only reboots, and does not install again", Upgrading},
-	VerdictInstaller:      {"the last lines of the installer say why; " + resumeHint + " installs again", Drained},
-	VerdictUnanswered:     {"check `talosctl logs machined` of the node; " + resumeHint + " only installs again if the node has not installed the target", Drained},
-	VerdictUnbooted:       {"run the `talosctl` command that the failure names; " + resumeHint + " then installs the target", Drained},
-	VerdictMaintenance:    {"its config or its disk is lost: check the machine's console, install it with `provision install --cluster NAME`, then run " + resumeHint, Verifying},
-	VerdictGone:           {"check the machine's console; if its firmware hangs, a power cycle helps, also with --bmc-rescue; " + resumeHint + " waits for it again", Rebooting},
-	VerdictNotReady:       {"check `talosctl get machinestatus` and `talosctl services` of the node; " + resumeHint + " waits for it again", Verifying},
-	VerdictWrongVersion:   {"someone else or an abandoned upgrade installed this version, or the node booted it from the network: check its boot order; " + resumeHint + " installs again in an upgrade, and otherwise accepts it", Drained},
-	VerdictWrongSchematic: {"the node got a different image from the one requested: check the registry or its mirror; " + resumeHint + " installs again", Drained},
-	VerdictWrongCluster:   {"another machine has taken its address, or someone reinstalled it with other secrets; " + resumeHint + " checks again", Verifying},
-	VerdictOtherMachine:   {"another machine has taken its address: check DHCP and the inventory; " + resumeHint + " checks again", Verifying},
-	VerdictCordon:         {"check the Kubernetes API; " + resumeHint + " retries", ""},
-	VerdictDrain:          {"the error says what keeps each pod or volume on the node; when that has changed, " + resumeHint + " drains again", ""},
-	VerdictUncordon:       {"the change is complete, but it is still cordoned; " + resumeHint + " uncordons it", ""},
-	VerdictNetBoot:        {"its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; " + resumeHint + " boots it from the network again", Drained},
-	VerdictComponent:      {"check `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; " + resumeHint + " retries", ""},
-	VerdictManifests:      {"the nodes have their change, but the Talos bootstrap manifests are out of date: fix the reported error; " + resumeHint + " retries them; add --manifests skip to finish without them", ""},
-	VerdictRotation:       {"fix the reported error; `provision cluster rotate NAME` continues the rotation, and its --keep-pods leaves the restart of pods to you", ""},
-	VerdictRemoval:        {"when that is fixed, run `provision remove` again", ""},
-	VerdictUndone:         {"the node runs its previous config, and no further node gets the config: fix the patch; " + resumeHint + " tries the same config again", ""},
-	VerdictStranded:       {"check the machine's console; a power cycle boots the config that it has stored; " + resumeHint + " checks again", ""},
-	VerdictConfig:         {"check `provision config diff` and `talosctl logs machined` of the node; " + resumeHint + " retries", ""},
-	VerdictWipe:           {"when that is fixed, run `provision wipe` again", ""},
-	VerdictDefrag:         {"check `talosctl etcd status` and `talosctl logs etcd` of the node, and run `provision cluster defrag NAME` again", ""},
-	VerdictWorkloads:      {"once the workload is fixed or accepted, " + resumeHint + " continues without rebooting this node again", ""},
-	VerdictUnfit:          {"make the cluster healthy first; " + resumeHint + " checks again", ""},
+	VerdictRolledBack:     {advice.Format("the new version failed to boot, and Talos rolled back to the old one: check the machine's console while it boots the new version; %s installs it again", resumeHint), Drained},
+	VerdictNeverRebooted:  {advice.Format("something prevents the shutdown: check the machine's console; %s only reboots, and does not install again", resumeHint), Upgrading},
+	VerdictInstaller:      {advice.Format("the last lines of the installer say why; %s installs again", resumeHint), Drained},
+	VerdictUnanswered:     {advice.Format("check `talosctl logs machined` of the node; %s only installs again if the node has not installed the target", resumeHint), Drained},
+	VerdictUnbooted:       {advice.Format("run the `talosctl` command that the failure names; %s then installs the target", resumeHint), Drained},
+	VerdictMaintenance:    {advice.Format("its config or its disk is lost: check the machine's console, install it with %s, then run %s", advice.Install.OnCluster(), resumeHint), Verifying},
+	VerdictGone:           {advice.Format("check the machine's console; if its firmware hangs, a power cycle helps, also with --bmc-rescue; %s waits for it again", resumeHint), Rebooting},
+	VerdictNotReady:       {advice.Format("check `talosctl get machinestatus` and `talosctl services` of the node; %s waits for it again", resumeHint), Verifying},
+	VerdictWrongVersion:   {advice.Format("someone else or an abandoned upgrade installed this version, or the node booted it from the network: check its boot order; %s installs again in an upgrade, and otherwise accepts it", resumeHint), Drained},
+	VerdictWrongSchematic: {advice.Format("the node got a different image from the one requested: check the registry or its mirror; %s installs again", resumeHint), Drained},
+	VerdictWrongCluster:   {advice.Format("another machine has taken its address, or someone reinstalled it with other secrets; %s checks again", resumeHint), Verifying},
+	VerdictOtherMachine:   {advice.Format("another machine has taken its address: check DHCP and the inventory; %s checks again", resumeHint), Verifying},
+	VerdictCordon:         {advice.Format("check the Kubernetes API; %s retries", resumeHint), ""},
+	VerdictDrain:          {advice.Format("the error says what keeps each pod or volume on the node; when that has changed, %s drains again", resumeHint), ""},
+	VerdictUncordon:       {advice.Format("the change is complete, but it is still cordoned; %s uncordons it", resumeHint), ""},
+	VerdictNetBoot:        {advice.Format("its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; %s boots it from the network again", resumeHint), Drained},
+	VerdictComponent:      {advice.Format("check `talosctl containers --kubernetes` and `talosctl logs kubelet` of the node; %s retries", resumeHint), ""},
+	VerdictManifests:      {manifestsHint(resumeHint), ""},
+	VerdictRotation:       {advice.Format("fix the reported error; %s continues the rotation, and its --keep-pods leaves the restart of pods to you", advice.Rotate.OnCluster()), ""},
+	VerdictRemoval:        {advice.Text("when that is fixed, run `provision remove` again"), ""},
+	VerdictUndone:         {advice.Format("the node runs its previous config, and no further node gets the config: fix the patch; %s tries the same config again", resumeHint), ""},
+	VerdictStranded:       {advice.Format("check the machine's console; a power cycle boots the config that it has stored; %s checks again", resumeHint), ""},
+	VerdictConfig:         {advice.Format("check `provision config diff` and `talosctl logs machined` of the node; %s retries", resumeHint), ""},
+	VerdictWipe:           {advice.Text("when that is fixed, run `provision wipe` again"), ""},
+	VerdictDefrag:         {advice.Format("check `talosctl etcd status` and `talosctl logs etcd` of the node, and run %s again", advice.Defrag.OnCluster()), ""},
+	VerdictWorkloads:      {advice.Format("once the workload is fixed or accepted, %s continues without rebooting this node again", resumeHint), ""},
+	VerdictUnfit:          {advice.Format("make the cluster healthy first; %s checks again", resumeHint), ""},
+}
+
+func manifestsHint(retry advice.Hint) advice.Hint {
+	return advice.Format("the nodes have their change, but the Talos bootstrap manifests are out of date: fix the reported error; "+
+		"%s retries them; add --manifests skip to finish without them", retry)
 }
 
 // failure is the error of a node whose upgrade failed.
 type failure struct {
 	verdict Verdict
 	err     error
-	hint    string // replaces that of the verdict
+	hint    advice.Hint // replaces that of the verdict
 }
 
 func (f *failure) Error() string { return fmt.Sprintf("%s: %v", f.verdict, f.err) }
 func (f *failure) Unwrap() error { return f.err }
+
+// Advise implements advice.Adviser, for the reference.
+func (f *failure) Advise(s advice.Subject) string { return f.chooseHint(Record{}).For(s) }
+
+func (f *failure) chooseHint(r Record) advice.Hint {
+	switch {
+	case f.hint != nil:
+		return f.hint
+	case f.verdict == VerdictManifests && r.Config != "": // that job has ended
+		return manifestsHint(advice.ConfigApply.OnCluster())
+	}
+	return remedies[f.verdict].hint
+}
 
 // Failure returns an error that ends the upgrade of a node with a verdict.
 func Failure(verdict Verdict, format string, args ...any) error {

@@ -3,12 +3,13 @@ package upgrade
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
-	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/await"
 	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
@@ -55,6 +56,9 @@ func (n *node) awaitUnlessReverted(ctx context.Context, wait func(context.Contex
 	if !reverted {
 		return err
 	}
-	text := strings.TrimSuffix(rolloutapi.ErrReverted.Error()+": "+n.problem, ": ")
-	return &failure{verdict: VerdictNotReady, err: errors.New(text), hint: resumeHint + " ends the rollout, unless the daemon has done so"}
+	err = rolloutapi.ErrReverted
+	if n.problem != "" {
+		err = fmt.Errorf("%w: %s", err, n.problem)
+	}
+	return &failure{verdict: VerdictNotReady, err: err, hint: advice.Format("%s ends the rollout, unless the daemon has done so", resumeHint)}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // This file ends a run without completing it. Nothing here installs or reboots.
@@ -53,8 +54,8 @@ func (r *Runner) requireNoUnbooted(ctx context.Context, n Record) error {
 	}
 	m := r.surveyNode(ctx, Member{Name: n.Node, Host: n.Host})
 	m.Last, m.orderNote = n, notes[n.Host]
-	if f, refused := m.nextBoot().refusal(n.Node, n.Host, "the inventory's version", Version{}, "run "+resumeHint); refused && m.Running.Reached {
-		return fmt.Errorf("%w: %s has installed %s without booting it (%s): %s", ErrParked, n.Node, n.Target, f.Code, verdict.FillHint(f.Hint, r.o.Cluster, n.Host))
+	if f, refused := m.nextBoot().refusal(n.Node, n.Host, "the inventory's version", Version{}, adviseResume(r.o.Cluster)); refused && m.Running.Reached {
+		return fmt.Errorf("%w: %s has installed %s without booting it (%s): %s", ErrParked, n.Node, n.Target, f.Code, f.Hint)
 	}
 	return nil
 }
@@ -157,16 +158,16 @@ func (r *Runner) returnToService(ctx context.Context, s Survey, m Machine, resul
 		message := kinds.EndedHalfway + "Kubernetes cannot be downgraded: it keeps " + m.Last.part() + ", so finish the upgrade to that version"
 		return n.enter(ctx, transition{State: Pending, Message: message})
 	}
-	found := s.reasonsToStayCordoned(m)
+	found := s.reasonsToStayCordoned(r.o.Cluster, m)
 	if len(found) == 0 && ours {
 		found = r.probeCordoned(ctx, m)
 	}
 	if len(found) > 0 {
 		if m.Held == "" && m.Last.Config != "" && m.Last.isUnconfirmed(m.Running) {
-			found[0].Hint = "it runs a config that was never confirmed; once that is reverted or fixed, `provision config apply --cluster NAME` repairs it"
+			found[0].Hint = "it runs a config that was never confirmed; once that is reverted or fixed, " + advice.ConfigApply.Of(r.o.Cluster).Inline() + " repairs it"
 		}
 		if ours || m.Last.Cordoned {
-			result.Findings = append(result.Findings, found[0].in(r.o.Cluster))
+			result.Findings = append(result.Findings, found[0].About(r.o.Cluster, m.Host))
 		}
 		return nil
 	}
@@ -187,7 +188,7 @@ func (r *Runner) returnToService(ctx context.Context, s Survey, m Machine, resul
 }
 
 // reasonsToStayCordoned returns why a node is not known to be fit for pods (I14).
-func (s Survey) reasonsToStayCordoned(m Machine) []Finding {
+func (s Survey) reasonsToStayCordoned(cluster string, m Machine) []Finding {
 	switch {
 	case m.Held != "":
 		return []Finding{m.HeldFinding()}
@@ -196,7 +197,9 @@ func (s Survey) reasonsToStayCordoned(m Machine) []Finding {
 	case m.Running.Reached && m.Last.UUID != "" && !sameUUID(m.Last.UUID, m.Running.Facts.UUID):
 		return []Finding{Find(CodeWrongMachine, m.Name, "%s", describe(m.Last, VerdictOtherMachine, m.Running))}
 	}
-	found := slices.Concat(checkPresence(planner{}, m, nil), fromVerdict(verdict.Unconverged(m.Name, m.blameRollout())...))
+	var p planner
+	p.Cluster = cluster
+	found := slices.Concat(checkPresence(p, m, nil), fromVerdict(verdict.Unconverged(m.subjectIn(cluster), m.blameRollout())...))
 	if m.Kubernetes != nil {
 		found = append(found, fromVerdict(m.observed().Registration()...)...)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/safety/guard"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -126,9 +127,9 @@ func (n *node) requireWorkloads(ctx context.Context) error {
 		n.r.unrecovered.add(f)
 		return n.r.announce(ctx, []Record{n.record}, f.Text)
 	}
-	hint := short.Hint + "; " + remedies[VerdictWorkloads].hint
+	hint := advice.Format("%s; %s", advice.Text(short.Hint), remedies[VerdictWorkloads].hint)
 	if n.r.o.Software == SoftwareTalos && n.r.currentRun().Follows {
-		hint += "; if the new version or schematic is the cause, revert or correct it in the inventory before that"
+		hint = advice.Format("%s; if the new version or schematic is the cause, revert or correct it in the inventory before that", hint)
 	}
 	return &failure{verdict: VerdictWorkloads, err: short, hint: hint}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 )
 
@@ -114,9 +115,9 @@ func (c Condition) Via(flags ...string) Condition {
 
 // Blocker describes the suspension as part of a condition.
 func (s Suspension) Blocker() Blocker {
-	b := Blocker{Code: BlockerSuspended, Reason: s.Cause, Message: s.Text(), Since: s.Since, Command: rollout.ResumeCommand(cmp.Or(s.Cluster, "NAME"))}
+	b := Blocker{Code: BlockerSuspended, Reason: s.Cause, Message: s.Text(), Since: s.Since, Command: rollout.ResumeCommand(s.Cluster)}
 	if s.Restoring {
-		b.Hint, b.Command = "finish its etcd restore first", wording.Command("provision", "cluster", "restore", s.Cluster)
+		b.Hint, b.Command = "finish its etcd restore first", advice.Restore.Of(s.Cluster).String()
 	} else if s.Kind != "" {
 		b.Hint = "a running daemon ends this by itself once the inventory no longer asks any node for the stopped " +
 			cmp.Or(rollout.Of(s.Kind).Version, "config values") + "; without one, resume also after a revert"

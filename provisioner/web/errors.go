@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // Code is the class of an error. The codes are stable, so that programs can use them.
@@ -118,7 +120,7 @@ func BusyWith(others ...Busy) *Error {
 			has = "has " + someOf(o.Nodes)
 		}
 		texts = append(texts, fmt.Sprintf("%s %s of %s %s", cmp.Or(o.Kind, "run"), o.Run, o.Cluster, has))
-		stop = "provision stop --cluster " + o.Cluster
+		stop = advice.Stop.Of(o.Cluster).String()
 	}
 	return &Error{
 		Code: CodeBusy, Message: strings.Join(texts, "; "),

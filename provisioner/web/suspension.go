@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -50,7 +51,7 @@ func (s Suspension) Text() string {
 // Remedy says what ends the suspension. resume is the command line that does.
 func (s Suspension) Remedy(resume string) string {
 	if s.Restoring {
-		return "finish its etcd restore first: `provision cluster restore " + s.Cluster + "`"
+		return "finish its etcd restore first: " + advice.Restore.Of(s.Cluster).Inline()
 	}
 	text := "the daemon installs, upgrades and configures nothing there until `" + resume + "`"
 	if s.Kind != "" {

@@ -2,8 +2,10 @@ package reference
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -35,7 +37,7 @@ A verdict is the rollout's outcome for one node. Every verdict except the first 
 // rollouts returns the page about reasons and verdicts, from the sources below root.
 func rollouts(root string) ([]byte, error) {
 	reasons, errReasons := terms(filepath.Join(root, "provisioner/upgrade/reason.go"), "Code", "")
-	verdicts, errVerdicts := terms(filepath.Join(root, "provisioner/upgrade/verdict.go"), "Verdict", "remedies", "upgraded")
+	verdicts, errVerdicts := terms(filepath.Join(root, "provisioner/upgrade/verdict.go"), "Verdict", "")
 	if err := errors.Join(errReasons, errVerdicts); err != nil {
 		return nil, err
 	}
@@ -45,6 +47,14 @@ func rollouts(root string) ([]byte, error) {
 		finding := upgrade.Find(upgrade.Code(reason.Value), "", "")
 		reasons[i].Remedy = oneLine(finding.Hint)
 		blocks[reason.Value] = scopes[finding.Blocks]
+	}
+	for i, verdict := range verdicts {
+		if failure, advises := errors.AsType[advice.Adviser](upgrade.Failure(upgrade.Verdict(verdict.Value), "")); advises {
+			verdicts[i].Remedy = oneLine(failure.Advise(advice.Subject{}))
+		}
+		if verdicts[i].Remedy == "" && verdict.Value != string(upgrade.VerdictUpgraded) {
+			return nil, fmt.Errorf("the verdict %q has no remedy: add one to remedies in provisioner/upgrade/verdict.go", verdict.Value)
+		}
 	}
 	return fill("rollouts", rolloutsPage, struct {
 		Reasons, Verdicts []term

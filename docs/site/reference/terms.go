@@ -3,7 +3,6 @@ package reference
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"text/template"
 )
 
@@ -13,8 +12,8 @@ type term struct {
 }
 
 // terms returns the constants of a type, which their comments explain, with their remedies in a map of the same file.
-// Each needs one, unless table is empty or its value is among the exceptions.
-func terms(file, typeName, table string, exceptions ...string) ([]term, error) {
+// Each needs one, unless table is empty.
+func terms(file, typeName, table string) ([]term, error) {
 	constants, err := Constants(file, typeName)
 	if err != nil {
 		return nil, err
@@ -30,7 +29,7 @@ func terms(file, typeName, table string, exceptions ...string) ([]term, error) {
 		if c.Comment == "" {
 			return nil, fmt.Errorf("%s does not explain %s: say what it means in a comment at the end of its line", file, c.Name)
 		}
-		if table != "" && remedies[c.Name] == "" && !slices.Contains(exceptions, c.Value) {
+		if table != "" && remedies[c.Name] == "" {
 			return nil, fmt.Errorf("%s has no remedy for %s: add it to %s", file, c.Name, table)
 		}
 		all = append(all, term{c.Value, oneLine(c.Comment), oneLine(remedies[c.Name])})

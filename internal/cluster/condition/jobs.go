@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -16,17 +17,6 @@ import (
 )
 
 // This file has the blockers that jobs leave behind, and those that keep a rollout from starting.
-
-// command returns a command line for the cluster. A flag without a value is left out.
-func (f Facts) command(verb string, flagsAndValues ...string) string {
-	words := slices.Concat([]string{"provision"}, strings.Fields(verb), []string{"--cluster", f.Cluster})
-	for pair := range slices.Chunk(flagsAndValues, 2) {
-		if pair[1] != "" {
-			words = append(words, pair...)
-		}
-	}
-	return wording.Command(words...)
-}
 
 func title(u web.UpgradeInfo) string {
 	text := rollout.Fill(rollout.Of(u.Software).Title, " of {cluster}", "", " from {cluster}", "", "{to}", u.Target)
@@ -38,7 +28,7 @@ func unfinishedRestore(f Facts) (found []web.Blocker) {
 		if r.Cluster == f.Cluster && !r.Active {
 			found = append(found, f.offerGivingUp(web.Blocker{
 				Message: "the etcd restore " + r.ID + " is unfinished, and blocks rollouts and backups", Run: r.ID, Since: f.findJob(r.ID).Finished,
-				Hint: "add --identity FILE, unless the key of sops decrypts the snapshot", Command: wording.Command("provision", "cluster", "restore", f.Cluster),
+				Hint: "add --identity FILE, unless the key of sops decrypts the snapshot", Command: advice.Restore.Of(f.Cluster).String(),
 			}))
 		}
 	}
@@ -53,7 +43,7 @@ func staleMembers(f Facts) (found []web.Blocker) {
 		if m.Cluster == f.Cluster && !f.isBusy() {
 			found = append(found, web.Blocker{
 				Nodes: []string{m.Node}, Message: prefixed(m.Node, m.Text()), Since: m.Since, Hint: "keep it powered off until it is wiped",
-				Command: f.command("install", "--node", m.Node, "--reinstall", m.Node),
+				Command: advice.Install.Of(f.Cluster, m.Node).With("--reinstall", m.Node).String(),
 			})
 		}
 	}
@@ -171,12 +161,13 @@ func (f Facts) rolloutCommand(r web.Rollout) string {
 		return f.continueCommand()
 	}
 	kind := rollout.Of(r.Kind)
-	words := make([]string, 0, 2+len(r.Findings))
-	words = append(words, f.command(kind.Command, "--node", r.Selection), kind.FromInventory)
+	command := advice.Verb(kind.Command).Of(f.Cluster).WithValue("--node", r.Selection).With(strings.Fields(kind.FromInventory)...)
 	for _, o := range r.Findings {
-		words = append(words, acceptingFlags[upgrade.Code(o.Code)])
+		if flag, accepts := acceptingFlags[upgrade.Code(o.Code)]; accepts {
+			command = command.With(flag)
+		}
 	}
-	return strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " ")
+	return command.String()
 }
 
 // blockedRollouts returns each obstacle once, although an unhealthy etcd is in the way of every kind of rollout.
@@ -191,18 +182,19 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 			b := web.Blocker{Reason: o.Code, Nodes: o.Nodes, Message: "the " + rollout.Of(r.Kind).Noun + " is blocked: " + o.Text, Hint: o.Hint, Command: f.rolloutCommand(r)}
 			switch upgrade.Code(o.Code) {
 			case upgrade.CodeHeld:
-				b.Hint, b.Command = "wait until the machine may be changed again", f.command("release "+wording.FoldNames(o.Nodes))
+				b.Hint = "wait until the machine may be changed again"
+				b.Command = advice.Release.Of(f.Cluster, o.Nodes...).String()
 			case upgrade.CodeNeverReady:
-				b.Command = f.command("install")
+				b.Command = advice.Install.Of(f.Cluster).String()
 			case upgrade.CodeConfigInvalid:
 				b.Command = "provision inventory validate"
 			case upgrade.CodeConfigBreaking: // its hint has the command that accepts the change, which nobody should run unseen
-				b.Command = f.command("config diff")
+				b.Command = advice.ConfigDiff.Of(f.Cluster).String()
 			case upgrade.CodeConfigUndone:
 				b.Command = rollout.ResumeCommand(f.Cluster)
 			case upgrade.CodeConfigForbidden:
-				if o.Hint == verdict.FillHint(verdict.RotatedSecretsHint, f.Cluster, "") {
-					b.Command = f.rotateCommand() + " --from-cluster"
+				if o.Hint == verdict.RotatedSecretsHint.For(advice.Subject{Cluster: f.Cluster}) {
+					b.Command = advice.Rotate.Of(f.Cluster).With("--from-cluster").String()
 				}
 			case upgrade.CodeDowngrade:
 				b.Hint = "only an operator may downgrade these nodes; or commit the version that they run"

@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/probe"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
@@ -21,25 +22,45 @@ import (
 // revertible are the reasons for a rejection that lie in the files of a commit.
 var revertible = []source.Reason{source.Invalid, source.Emptied, source.TooLarge, source.Unsafe}
 
+// isRevertible is false if the daemon only lacks a key. A revert could then take secrets away that nodes have already.
+func isRevertible(r web.Refusal) bool {
+	lacksKey := slices.ContainsFunc(r.Findings, func(f inventory.Finding) bool { return f.Rule == inventory.RuleConfigSecret })
+	return slices.Contains(revertible, source.Reason(r.Reason)) && !lacksKey
+}
+
 func rejectedInventory(f Facts) []web.Blocker {
 	r := f.Inventory.Refused
 	if r == nil {
 		return nil
 	}
-	b := web.Blocker{Reason: r.Reason, Message: "the latest inventory is not used: " + r.Error, Since: r.Time, Hint: "fix the cause first", Command: "provision reload"}
+	cause, fix := r.Error, "fix the cause"
 	if i := slices.IndexFunc(r.Findings, func(f inventory.Finding) bool { return f.Severity == inventory.Error }); i >= 0 {
-		b.Message = "the latest inventory is not used: " + prefixed(r.Findings[i].File, r.Findings[i].Message)
-		if b.Hint = r.Findings[i].Hint; b.Hint == "" {
-			b.Hint = "fix the file first"
-		}
+		cause = prefixed(r.Findings[i].File, r.Findings[i].Message)
+		fix = cmp.Or(r.Findings[i].Hint, "fix the file")
 	}
-	if inUse := f.Inventory.Commit; inUse != nil && r.Generation != "" && slices.Contains(revertible, source.Reason(r.Reason)) {
+	b := web.Blocker{Reason: r.Reason, Message: "the latest inventory is not used: " + cause, Since: r.Time, Hint: fix, Command: "provision reload"}
+	if inUse := f.Inventory.Commit; inUse != nil && r.Generation != "" && isRevertible(*r) {
 		from, to := inUse.Hash[:min(len(inUse.Hash), 12)], r.Generation[:min(len(r.Generation), 12)]
-		b.Message = strings.Replace(b.Message, "the latest inventory", "the commit "+to[:min(len(to), 8)], 1)
-		b.Hint = strings.TrimSuffix(b.Hint, " first") + "; or revert all commits since the one in use"
+		b.Message = "the commit " + to[:min(len(to), 8)] + " is not used: " + cause
+		b.Hint = fix + "; or revert all commits since the one in use"
 		b.Command = revertCommand(from + ".." + to)
 	}
 	return []web.Blocker{b}
+}
+
+func needsPowerOn(h web.NodeHealth) bool {
+	isOff := h.Status == lifecycle.Down && strings.EqualFold(h.Power, "off")
+	return isOff && probe.MayPowerOn(h) && !h.Restoring && !h.Held
+}
+
+// findPoweredOff returns all nodes that need a power-on, so that one command brings a whole rack back.
+func (f Facts) findPoweredOff() (names []string) {
+	for _, n := range f.Nodes {
+		if needsPowerOn(n.Health) && !f.isChangedSinceProbe(n.Node) {
+			names = append(names, n.Node)
+		}
+	}
+	return names
 }
 
 // unhealthy returns the findings of the verdict by their code and their command.
@@ -48,7 +69,7 @@ func unhealthy(f Facts) (found []web.Blocker) {
 		if issue.Status != web.ClusterUnhealthy || f.isChangedSinceProbe(issue.Node) {
 			continue
 		}
-		b := web.Blocker{Reason: issue.Code, Message: describeIssue(issue), Hint: issue.Hint, Command: wording.Command("provision", "cluster", "health", f.Cluster)}
+		b := web.Blocker{Reason: issue.Code, Message: describeIssue(issue), Hint: issue.Hint, Command: advice.Health.Of(f.Cluster).String()}
 		var h web.NodeHealth
 		if i := slices.IndexFunc(f.Nodes, func(n web.NodeStatus) bool { return n.Node == issue.Node }); i >= 0 {
 			h = f.Nodes[i].Health
@@ -56,10 +77,10 @@ func unhealthy(f Facts) (found []web.Blocker) {
 		switch b.Since = h.Since; {
 		case h.Held: // somebody is working on it, and the cluster's own findings say whether that hurts
 			continue
-		case h.Status == lifecycle.Down && strings.EqualFold(h.Power, "off") && probe.MayPowerOn(h) && !h.Restoring:
-			b.Command = f.command("bmc power on", "--node", issue.Node)
+		case needsPowerOn(h):
+			b.Command = advice.PowerOn.Of(f.Cluster, f.findPoweredOff()...).String()
 		case issue.Code == string(verdict.EtcdAlarm) && issue.Subject == "NOSPACE":
-			b.Command = wording.Command("provision", "cluster", "defrag", f.Cluster)
+			b.Command = advice.Defrag.Of(f.Cluster).String()
 		}
 		i := slices.IndexFunc(found, func(o web.Blocker) bool { return o.Reason == b.Reason && o.Command == b.Command })
 		if i < 0 {
@@ -103,7 +124,8 @@ func cordons(f Facts) []web.Blocker {
 		b.Hint = "a node is only uncordoned when it is healthy and not on hold"
 	}
 	if b.Run != "" && f.leftRevertedConfig() {
-		b.Hint, b.Command = "it still runs the config that was reverted, and needs the current one", f.command("config apply")
+		b.Hint = "it still runs the config that was reverted, and needs the current one"
+		b.Command = advice.ConfigApply.Of(f.Cluster).String()
 	}
 	return []web.Blocker{b}
 }
@@ -117,7 +139,7 @@ func (f Facts) leftRevertedConfig() bool {
 }
 
 func failingBackup(f Facts) []web.Blocker {
-	b := web.Blocker{Hint: f.Backup.Remedy, Command: cmp.Or(f.Backup.Command, wording.Command("provision", "cluster", "backup", "take", f.Cluster))}
+	b := web.Blocker{Hint: f.Backup.Remedy, Command: cmp.Or(f.Backup.Command, advice.BackupTake.Of(f.Cluster).String())}
 	switch s := f.Backup; {
 	case s.Error != "":
 		b.Message, b.Since = "the scheduled etcd snapshot is failing: "+s.Error, s.FailingSince

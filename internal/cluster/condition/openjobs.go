@@ -5,6 +5,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -69,7 +70,7 @@ func (f Facts) describeOpenJob(j record.OpenJob) web.Blocker {
 		b.Hint = "another job or a suspension has come since, so only `" + j.Command + "` continues it"
 		b.Command = j.Command
 	case past.Failed+past.Held > 0:
-		b.Hint = "first fix what `" + f.command("status") + "` shows for these nodes; resume continues `" + j.Command + "`"
+		b.Hint = "first fix what " + advice.Status.Of(f.Cluster).Inline() + " shows for these nodes; resume continues `" + j.Command + "`"
 	default:
 		b.Hint = "resume continues `" + j.Command + "`"
 	}

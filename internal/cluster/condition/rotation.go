@@ -4,7 +4,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -33,11 +33,11 @@ func (f Facts) offerRevert() string {
 	if rotation.Pass(f.Rotation.Pass) == rotation.Drop {
 		return ""
 	}
-	return "to take the rotation back, run `" + f.rotateCommand() + " --revert`"
+	return "to take the rotation back, run " + advice.Rotate.Of(f.Cluster).With("--revert").Inline()
 }
 
 func (f Facts) rotateCommand() string {
-	return wording.Command("provision", "cluster", "rotate", f.Cluster)
+	return advice.Rotate.Of(f.Cluster).String()
 }
 
 // currentPass returns the pass of a rotation that the newest rollout carries out, or "".

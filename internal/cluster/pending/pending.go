@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/systempods"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/memo"
-	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -101,7 +101,7 @@ func (n Node) remedy(e Entry) string {
 		return n.registrationNeeds(e)
 	}
 	if e.Effect == machineconfig.EffectPods {
-		return needs[e.Effect] + " (" + wording.Command("provision", "reboot", "--cluster", n.Cluster) + ")"
+		return needs[e.Effect] + " (" + advice.Reboot.Of(n.Cluster).String() + ")"
 	}
 	return needs[e.Effect]
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -116,7 +117,9 @@ func (c *cluster) news() (told, *store.Event) {
 	before := c.ledger[""]
 	switch blind := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.health.Reason == reasonNoNetwork }); {
 	case blind && before.Status == "":
-		return told{lifecycle.HealthUnknown, time.Now().UTC()}, healthEvent(c.name, "the health of its nodes is unknown", healthFor(reasonNoNetwork, ""))
+		h := healthFor(reasonNoNetwork, "")
+		h.Hint = reasons[reasonNoNetwork].hint.For(advice.Subject{Cluster: c.name})
+		return told{lifecycle.HealthUnknown, time.Now().UTC()}, healthEvent(c.name, "the health of its nodes is unknown", h)
 	case before.Status != "" && slices.ContainsFunc(c.nodes, (*node).answers):
 		return told{}, healthEvent(c.name, "its nodes are reachable again", healthFor("", ""))
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -46,41 +46,42 @@ const (
 
 // reasons has the health, the summary and the remedy of each reason.
 var reasons = map[string]struct {
-	status        lifecycle.Health
-	summary, hint string
+	status  lifecycle.Health
+	summary string
+	hint    advice.Hint
 }{
-	"":                 {lifecycle.Healthy, "", ""},
-	reasonPoweredOff:   {lifecycle.Down, "powered off", "power it on, or silence it with `provision hold NODE --reason TEXT`"},
-	reasonNoAnswer:     {lifecycle.Down, "Talos does not respond", "check its console and its network, or silence it with `provision hold NODE --reason TEXT`"},
-	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", "it has lost its machine config: reinstall it, or remove it with `provision remove NODE`"},
-	reasonWrongMachine: {lifecycle.Down, "another machine responds at its address", "check its ip and its identity in the inventory"},
-	reasonStaleEtcd:    {lifecycle.Down, "it has stale etcd data", ""}, // its remedy names the node
-	reasonStage:        {lifecycle.Degraded, "Talos is not running and ready", "check `talosctl dashboard` on it"},
-	reasonEtcd:         {lifecycle.Degraded, "its etcd member is unhealthy", "check `talosctl etcd status` and `talosctl logs etcd` on it"},
-	reasonAPIServer:    {lifecycle.Degraded, "its kube-apiserver is not ready", "check `talosctl get staticpodstatus` on it"},
-	reasonNotReady:     {lifecycle.Degraded, "its Node is not Ready", "check `kubectl describe node`, the CNI, and `talosctl logs kubelet`"},
-	reasonStaticPod:    {lifecycle.Degraded, "a static pod is not ready", "check `talosctl get staticpodstatus` on it"},
-	reasonController:   {lifecycle.Degraded, "Talos has not carried out its machine config", ""}, // the finding has the remedy
-	reasonPressure:     {lifecycle.Degraded, "it is short of resources", ""},
-	reasonNetworkPod:   {lifecycle.Degraded, "its CNI, kube-proxy or DNS pod fails", ""},
-	reasonDiagnostic:   {lifecycle.Degraded, "a check of Talos fails", ""},
-	reasonRetrying:     {lifecycle.HealthUnknown, "a controller of Talos has not retried yet", ""},
-	reasonTalosSilent:  {lifecycle.Degraded, "Talos does not respond, but its Node is Ready", "check the route and the firewall from this host to its port 50000"},
-	reasonCredentials:  {lifecycle.HealthUnknown, "the daemon has no working credentials for it", "give the daemon the cluster's talosconfig or secretsBundle, and run `provision reload`"},
-	reasonNoNetwork:    {lifecycle.HealthUnknown, "no node of the site responds", "check this host's network, and then the site's power"},
-	reasonAPIDown:      {lifecycle.HealthUnknown, "Talos responds, but the Kubernetes API is down", "check the control planes"},
-	reasonNoAddress:    {lifecycle.HealthUnknown, "its address is unknown", "add its ip to the inventory"},
-	reasonIncomplete:   {lifecycle.HealthUnknown, "the Talos response was incomplete", ""},
-	reasonNeverSeen:    {lifecycle.HealthUnknown, "it has never responded as a member", ""},
-	reasonNotInstalled: {lifecycle.NotMember, "not installed", ""},
-	reasonRemoved:      {lifecycle.NotMember, "removed from its cluster", ""},
-	reasonJob:          {lifecycle.Progressing, "a job is in progress", ""},
+	"":                 {lifecycle.Healthy, "", nil},
+	reasonPoweredOff:   {lifecycle.Down, "powered off", advice.Format("power it on, or silence it with %s", advice.Hold.OnNode("--reason", "repair"))},
+	reasonNoAnswer:     {lifecycle.Down, "Talos does not respond", advice.Format("check its console and its network, or silence it with %s", advice.Hold.OnNode("--reason", "repair"))},
+	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", advice.Format("it has lost its machine config: reinstall it, or remove it with %s", advice.Remove.OnNode())},
+	reasonWrongMachine: {lifecycle.Down, "another machine responds at its address", advice.Text("check its ip and its identity in the inventory")},
+	reasonStaleEtcd:    {lifecycle.Down, "it has stale etcd data", nil}, // its remedy names the node
+	reasonStage:        {lifecycle.Degraded, "Talos is not running and ready", advice.Text("check `talosctl dashboard` on it")},
+	reasonEtcd:         {lifecycle.Degraded, "its etcd member is unhealthy", advice.Text("check `talosctl etcd status` and `talosctl logs etcd` on it")},
+	reasonAPIServer:    {lifecycle.Degraded, "its kube-apiserver is not ready", advice.Text("check `talosctl get staticpodstatus` on it")},
+	reasonNotReady:     {lifecycle.Degraded, "its Node is not Ready", advice.Text("check `kubectl describe node`, the CNI, and `talosctl logs kubelet`")},
+	reasonStaticPod:    {lifecycle.Degraded, "a static pod is not ready", advice.Text("check `talosctl get staticpodstatus` on it")},
+	reasonController:   {lifecycle.Degraded, "Talos has not carried out its machine config", nil}, // the finding has the remedy
+	reasonPressure:     {lifecycle.Degraded, "it is short of resources", nil},
+	reasonNetworkPod:   {lifecycle.Degraded, "its CNI, kube-proxy or DNS pod fails", nil},
+	reasonDiagnostic:   {lifecycle.Degraded, "a check of Talos fails", nil},
+	reasonRetrying:     {lifecycle.HealthUnknown, "a controller of Talos has not retried yet", nil},
+	reasonTalosSilent:  {lifecycle.Degraded, "Talos does not respond, but its Node is Ready", advice.Text("check the route and the firewall from this host to its port 50000")},
+	reasonCredentials:  {lifecycle.HealthUnknown, "the daemon has no working credentials for it", advice.Text("give the daemon the cluster's talosconfig or secretsBundle, and run `provision reload`")},
+	reasonNoNetwork:    {lifecycle.HealthUnknown, "no node of the site responds", advice.Text("check this host's network, and then the site's power")},
+	reasonAPIDown:      {lifecycle.HealthUnknown, "Talos responds, but the Kubernetes API is down", advice.Text("check the control planes")},
+	reasonNoAddress:    {lifecycle.HealthUnknown, "its address is unknown", advice.Text("add its ip to the inventory")},
+	reasonIncomplete:   {lifecycle.HealthUnknown, "the Talos response was incomplete", nil},
+	reasonNeverSeen:    {lifecycle.HealthUnknown, "it has never responded as a member", nil},
+	reasonNotInstalled: {lifecycle.NotMember, "not installed", nil},
+	reasonRemoved:      {lifecycle.NotMember, "removed from its cluster", nil},
+	reasonJob:          {lifecycle.Progressing, "a job is in progress", nil},
 }
 
-// healthFor returns the health for a reason. The message is the summary, and the detail after a colon.
+// healthFor returns the health for a reason. The message is the summary, and the detail after a colon. completeHint adds the remedy.
 func healthFor(reason, detail string) web.NodeHealth {
 	v := reasons[reason]
-	return web.NodeHealth{Status: v.status, Reason: reason, Message: strings.TrimSuffix(v.summary+": "+detail, ": "), Detail: detail, Hint: v.hint}
+	return web.NodeHealth{Status: v.status, Reason: reason, Message: strings.TrimSuffix(v.summary+": "+detail, ": "), Detail: detail}
 }
 
 // Working returns the health of a node that a job has begun to change since its probe.
@@ -164,14 +165,14 @@ func (n *node) healthWithoutAnswer(found []verdict.Finding, power reading, blind
 	return h
 }
 
-// completeHint names the node in the commands of a hint, and adds the way out for a dead one while etcd has the quorum for it.
+// completeHint returns the usual remedy unless there is a specific one, and adds the way out for a dead one while etcd has the quorum for it.
 func (n *node) completeHint(h web.NodeHealth) string {
 	isSilent := h.Reason == reasonPoweredOff || h.Reason == reasonNoAnswer
 	if isSilent && n.mayBeWiped() {
-		finish := wording.Command("provision", "install", "--cluster", n.Cluster, "--node", n.Name, "--reinstall", n.Name)
+		finish := advice.Install.Of(n.Cluster, n.Name).With("--reinstall", n.Name).String()
 		return "the unfinished reinstallation " + n.record.Run + " has told it to wipe its system disk: unless it has run since, install it with `" + finish + "`"
 	}
-	hint := strings.ReplaceAll(h.Hint, " NODE", " "+n.Name+" --cluster "+n.Cluster)
+	hint := cmp.Or(h.Hint, reasons[h.Reason].hint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name}))
 	if isSilent && n.cluster.etcd.Leader() != "" {
 		hint += "; " + verdict.DeadHint(n.Cluster, n.Name)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -312,7 +313,7 @@ func TestAMemberThatRejectsTheCredentialsGetsTheRemedyForARotation(t *testing.T)
 		s.sweeps(1)
 		s.change(0, func(v *talos.Vitals) { v.Reached, v.WrongPKI, v.Err = false, true, talos.ErrWrongPKI })
 		s.sweeps(1)
-		if want := verdict.FillHint(verdict.RotatedTalosCAHint, "prod", ""); s.health["prod/n0"].Hint != want || s.clusters[0].Findings[0].Hint != want {
+		if want := verdict.RotatedTalosCAHint.For(advice.Subject{Cluster: "prod"}); s.health["prod/n0"].Hint != want || s.clusters[0].Findings[0].Hint != want {
 			s.t.Errorf("the node is %+v, and the cluster %+v", s.health["prod/n0"], s.clusters[0])
 		}
 	})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/clusters"
 	"github.com/talos-provision/provision/internal/cluster/restore"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 )
 
@@ -13,7 +14,7 @@ var hintNoQuorum = "etcd has no quorum: bring a majority of the control planes b
 
 // RestoreHint is the hint of a failing control plane while the restore of its cluster is interrupted.
 func RestoreHint(cluster string) string {
-	return "an etcd restore is unfinished: continue it with `provision cluster restore " + cluster + "`"
+	return "an etcd restore is unfinished: continue it with " + advice.Restore.Of(cluster).Inline()
 }
 
 // adviseOnEtcd replaces the hints of failing control planes if the fault is the cluster's. The remedy for one node would

@@ -2,13 +2,13 @@ package probe
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/clusters"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/restore"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -24,13 +24,14 @@ func TestTheHintOfAControlPlaneFollowsTheStateOfEtcd(t *testing.T) {
 				}
 			}
 		}
-		silent, worker, resume := strings.Replace(reasons[reasonNoAnswer].hint, "NODE", "n2 --cluster prod", 1), reasons[reasonAPIDown].hint, RestoreHint("prod")
+		n2 := advice.Subject{Cluster: "prod", Node: "n2"}
+		silent, worker, resume := reasons[reasonNoAnswer].hint.For(n2), reasons[reasonAPIDown].hint.For(n2), RestoreHint("prod")
 		for i := range 3 {
 			s.change(i, func(v *talos.Vitals) { v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Running", 1 })
 		}
 		hints("at first", "", "", "", "")
 		s.change(1, func(v *talos.Vitals) { v.Etcd.State, v.Member.Leader = "Preparing", 0 })
-		hints("with a quorum", "", reasons[reasonEtcd].hint, "", "")
+		hints("with a quorum", "", reasons[reasonEtcd].hint.For(n2), "", "")
 		s.kill(2)
 		s.change(0, func(v *talos.Vitals) { v.Member.Leader = 0 })
 		hints("without a quorum", hintNoQuorum, hintNoQuorum, silent, worker)

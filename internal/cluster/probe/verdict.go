@@ -121,7 +121,8 @@ func healthOf(found []verdict.Finding) web.NodeHealth {
 			return healthFor(reason, "")
 		}
 		h := healthFor(reason, f.Text)
-		if h.Hint == "" && h.Status.Failing() || f.Code == verdict.EtcdAlarm {
+		lacksRemedy := reasons[reason].hint == nil && h.Status.Failing()
+		if lacksRemedy || f.Code == verdict.EtcdAlarm {
 			h.Hint = f.Hint
 		}
 		return h

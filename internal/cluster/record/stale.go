@@ -3,6 +3,8 @@ package record
 import (
 	"fmt"
 	"slices"
+
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // AllStale returns the stale machines of all records. A machine keeps its entry when it moves to another cluster.
@@ -37,5 +39,5 @@ func (m StaleMember) Text() string {
 
 // Remedy has the command that wipes the machine, under its current name.
 func (StaleMember) Remedy(cluster, node string) string {
-	return fmt.Sprintf("keep it powered off until you wipe it with `provision install --cluster %s --node %[2]s --reinstall %[2]s`", cluster, node)
+	return fmt.Sprintf("keep it powered off until you wipe it with %s", advice.Install.Of(cluster, node).With("--reinstall", node).Inline())
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/clusters"
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // Kind names a restore in the history, and is its change in an approved plan.
@@ -79,5 +80,5 @@ func Refuse(registry clusters.Registry, cluster string) error {
 	if err != nil || r.Run == "" {
 		return err
 	}
-	return fmt.Errorf("%w (%s): continue it with `provision cluster restore %s`, or end it with --abandon", ErrUnfinished, r.Run, cluster)
+	return fmt.Errorf("%w (%s): continue it with %s, or end it with --abandon", ErrUnfinished, r.Run, advice.Restore.Of(cluster).Inline())
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
@@ -141,7 +142,8 @@ func (s Survey) advise(ctx context.Context, m *Member, unlisted []store.Machine,
 	answers := m.Address != "" && s.Probe(ctx, m.Address).State != talos.Unreachable
 	switch {
 	case answers, m.object.Ready && m.Machine != "":
-		m.Command, m.Removable = "provision remove "+m.Name+" --cluster "+s.Cluster, true
+		m.Command = advice.Remove.Of(s.Cluster, m.Name).String()
+		m.Removable = true
 	case m.object.Ready:
 		m.Command, m.Note = s.deletion(*m), "no Talos responds at its address, so drain it and stop its kubelet first"
 	case m.Address == "":

@@ -3,46 +3,47 @@ package verdict
 import (
 	"slices"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Convergence finds what Talos has not carried out on a node, which may be Ready all the same (I21).
-func Convergence(name string, r talos.Running) (found []Finding) {
+func Convergence(s advice.Subject, r talos.Running) (found []Finding) {
 	for _, f := range r.Failures {
 		if f.Persistent() {
-			found = append(found, judgeFailure(name, f).about(f.Source))
+			found = append(found, judgeFailure(s, f).about(f.Source))
 		}
 	}
 	for _, d := range r.Diagnostics {
-		found = append(found, find(Diagnostic, name, "Talos reports the diagnostic %s: %s", d.ID, d.Message).about(d.ID))
+		found = append(found, find(Diagnostic, s.Node, "Talos reports the diagnostic %s: %s", d.ID, d.Message).about(d.ID))
 	}
 	return found
 }
 
 // Unconverged is Convergence without the warnings.
-func Unconverged(name string, r talos.Running) []Finding {
-	return slices.DeleteFunc(Convergence(name, r), func(f Finding) bool { return f.Status == Healthy })
+func Unconverged(s advice.Subject, r talos.Running) []Finding {
+	return slices.DeleteFunc(Convergence(s, r), func(f Finding) bool { return f.Status == Healthy })
 }
 
-func judgeFailure(node string, f talos.Failure) Finding {
-	found := find(Failing, node, "%s", f)
+func judgeFailure(s advice.Subject, f talos.Failure) Finding {
+	found := find(Failing, s.Node, "%s", f)
 	switch {
 	case f.Accepted:
 		found.Status = Healthy
-		found.Hint = "it blocks nothing, because upgrade.acceptFailingControllers names it; " + controllerLogHint
+		found.Hint = "it blocks nothing, because upgrade.acceptFailingControllers names it; " + controllerLogHint.For(s)
 	case f.Outdated:
-		return find(Retrying, node, "its controller %s has failed, and has not retried with the current config yet", f.Source)
+		return find(Retrying, s.Node, "its controller %s has failed, and has not retried with the current config yet", f.Source)
 	case f.SinceBoot:
 		found.Status = Healthy
-		found.Hint = "it blocks nothing, because the node has booted and become ready with this failure; " + controllerLogHint
+		found.Hint = "it blocks nothing, because the node has booted and become ready with this failure; " + controllerLogHint.For(s)
 	case !f.BootTask:
-		found.Hint += "; if it is harmless, add " + f.Source + " to upgrade.acceptFailingControllers in the cluster's _defaults.yaml"
+		found.Hint = Advise(found, s) + "; if it is harmless, add " + f.Source + " to upgrade.acceptFailingControllers in the cluster's _defaults.yaml"
 	}
 	return found
 }
 
-const controllerLogHint = "`talosctl logs controller-runtime --nodes HOST` has the whole error"
+var controllerLogHint = advice.Format("%s has the whole error", advice.Talosctl("logs", "controller-runtime"))
 
 // AcceptFailures marks the failing controllers that the cluster of a node accepts.
 func AcceptFailures(n inventory.Node, r talos.Running) talos.Running {

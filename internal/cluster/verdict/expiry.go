@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -15,19 +16,16 @@ const kubernetesCA = "kubernetes-ca"
 
 // renewals has the remedy for each certificate. Talos accepts a second aggregator CA only in KubeAggregatorCAConfig, and never a
 // second etcd CA.
-var renewals = map[string]string{
-	talos.ClientCertificate: "generate a new one with `talosctl config new`, and set it in the inventory; `provision inventory validate` prints the whole command",
+var renewals = map[string]advice.Hint{
+	talos.ClientCertificate: advice.Text("generate a new one with `talosctl config new`, and set it in the inventory; `provision inventory validate` prints the whole command"),
 
-	"talos-ca":   "rotate it with `provision cluster rotate NAME --secrets talos-ca`",
-	kubernetesCA: "rotate it with `provision cluster rotate NAME --secrets kubernetes-ca`",
-	"aggregator-ca": "rotate it with `provision cluster rotate NAME --secrets aggregator-ca`; that needs the documents of Talos 1.14, " +
-		"so upgrade an older cluster and run `provision config migrate --cluster NAME` first",
-	"etcd-ca": "no tool rotates it, because etcd loses its quorum: take a snapshot, replace cluster.etcd.ca on all control planes with " +
-		"`talosctl edit machineconfig`, reboot them together, and run `provision cluster rotate NAME --from-cluster`",
+	"talos-ca":      advice.Format("rotate it with %s", advice.Rotate.OnCluster("--secrets", "talos-ca")),
+	kubernetesCA:    advice.Format("rotate it with %s", advice.Rotate.OnCluster("--secrets", "kubernetes-ca")),
+	"aggregator-ca": advice.Format("rotate it with %s; that needs the documents of Talos 1.14, so upgrade an older cluster and run %s first", advice.Rotate.OnCluster("--secrets", "aggregator-ca"), advice.Migrate.OnCluster()),
+	"etcd-ca":       advice.Format("no tool rotates it, because etcd loses its quorum: take a snapshot, replace cluster.etcd.ca on all control planes with `talosctl edit machineconfig`, reboot them together, and run %s", advice.Rotate.OnCluster("--from-cluster")),
 }
 
-const expiredKubernetesCAHint = "a rotation needs the Kubernetes API, so it is too late for one: replace the CA on all nodes with " +
-	"`talosctl edit machineconfig`, and run `provision cluster rotate NAME --from-cluster`"
+var expiredKubernetesCAHint = advice.Format("a rotation needs the Kubernetes API, so it is too late for one: replace the CA on all nodes with `talosctl edit machineconfig`, and run %s", advice.Rotate.OnCluster("--from-cluster"))
 
 // Certificates returns the earliest end of each certificate, sorted by name.
 func (o Observation) Certificates() (all []talos.Certificate) {
@@ -51,12 +49,13 @@ func (o Observation) expiryFindings() (found []Finding) {
 		if o.Time.After(c.NotAfter) {
 			f = find(Expired, "", "the certificate %s has expired on %s", c.Name, day)
 		}
-		if f.Hint = renewals[c.Name]; f.Code == Expired {
+		f.Hint = renewals[c.Name].For(o.subject())
+		if f.Code == Expired {
 			switch c.Name {
 			case talos.ClientCertificate: // the cluster does not depend on it
 				f.Status = Unknown
 			case kubernetesCA:
-				f.Hint = expiredKubernetesCAHint
+				f.Hint = expiredKubernetesCAHint.For(o.subject())
 			}
 		}
 		if c.NotAfter.Sub(o.Time) < expiryWarning {

@@ -45,7 +45,7 @@ func (o Observation) networkFindings() (found []Finding) {
 		}
 		n := o.Nodes[i]
 		f := find(NetworkPodFailing, n.Name, "%v", fault).about(fault.Namespace + "/" + fault.Pod)
-		f.Hint += "; `" + fault.Command() + "` has the whole error"
+		f.Hint = Advise(f, o.subject()) + "; `" + fault.Command() + "` has the whole error"
 		if n.Held || n.Object.Cordoned { // somebody is working on it
 			f.Status = Healthy
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -36,10 +37,10 @@ type Object struct {
 
 func (n Node) answers() bool { return n.Talos.Reached && n.Talos.Err == nil }
 
-func (n Node) findings(listed, apiDown bool) []Finding {
+func (n Node) findings(cluster string, listed, apiDown bool) []Finding {
 	r := n.Talos
 	if !r.Reached {
-		return []Finding{n.Absence()}
+		return []Finding{n.Absence(cluster)}
 	}
 	if r.Err != nil {
 		return []Finding{find(Incomplete, n.Name, "%v", r.Err)}
@@ -68,7 +69,7 @@ func (n Node) findings(listed, apiDown bool) []Finding {
 	if !r.Ready && len(found) == 0 { // each of the above also leaves a condition unmet
 		found = append(found, find(NotRunning, n.Name, "%s", DescribeStage(r)).about(SubjectStage))
 	}
-	return append(found, Convergence(n.Name, r)...)
+	return append(found, Convergence(advice.Subject{Cluster: cluster, Node: n.Name, Host: r.Host}, r)...)
 }
 
 // The subjects of NotRunning, besides the names of static pods.
@@ -90,10 +91,11 @@ func DescribeStage(r talos.Running) string {
 }
 
 // Absence is the function Absence, with the likely cause if a machine of this cluster rejects its credentials.
-func (n Node) Absence() Finding {
+func (n Node) Absence(cluster string) Finding {
 	f := Absence(n.Name, n.Talos)
 	if f.Code == WrongCluster && n.Installed {
-		f.Text, f.Hint = "it was installed in this cluster, but has a different Talos CA than the inventory", RotatedTalosCAHint
+		f.Text = "it was installed in this cluster, but has a different Talos CA than the inventory"
+		f.Hint = RotatedTalosCAHint.For(advice.Subject{Cluster: cluster})
 	}
 	return f
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -18,10 +19,10 @@ const (
 	fragmented = 10
 )
 
-const (
-	defragHint = "run `provision cluster defrag NAME`"
+var (
+	defragHint = advice.Format("run %s", advice.Defrag.OnCluster())
 	// QuotaHint is the remedy for a database whose content is too large.
-	QuotaHint = "a defragmentation would not free enough: raise cluster.etcd.extraArgs.quota-backend-bytes, and run `provision config apply --cluster NAME`"
+	QuotaHint = advice.Format("a defragmentation would not free enough: raise cluster.etcd.extraArgs.quota-backend-bytes, and run %s", advice.ConfigApply.OnCluster())
 )
 
 // Database is the size of one etcd member, in bytes. Quota is 0 if it is unknown or unlimited.
@@ -67,7 +68,7 @@ func (o Observation) sizeFindings() (found []Finding) {
 		if d.exceeds(d.Size, crowded) && !o.Etcd.NoSpace() {
 			f := find(EtcdSize, d.Node, "its etcd database has %s, and takes no writes at its quota", d)
 			if d.exceeds(d.InUse, crowded) {
-				f.Hint = QuotaHint
+				f.Hint = QuotaHint.For(o.subject())
 			}
 			found = append(found, f)
 		}
@@ -88,9 +89,9 @@ func (o Observation) WithRemedies(found []Finding) []Finding {
 // NoSpaceHint returns the remedy for NOSPACE.
 func (o Observation) NoSpaceHint() string {
 	if slices.ContainsFunc(o.Databases(), Database.Full) {
-		return QuotaHint
+		return QuotaHint.For(o.subject())
 	}
-	return defragHint
+	return defragHint.For(o.subject())
 }
 
 // NoSpace reports whether etcd takes no writes, and only because it is full.

@@ -6,9 +6,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -62,48 +62,48 @@ const (
 	Rotating Code = "rotation-unfinished"
 )
 
-// meanings has the status and the remedy of each code. In a remedy, NAME stands for the cluster and HOST for the node.
+// meanings has the status and the remedy of each code.
 var meanings = map[Code]struct {
 	status Status
-	hint   string
+	hint   advice.Hint
 }{
-	Unreachable:   {Unhealthy, "check its console and its network"},
-	Maintenance:   {Unhealthy, "it has no machine config: install it with `provision install --cluster NAME`"},
-	WrongCluster:  {Unknown, "fix its address in the inventory, or use the talosconfig of its cluster; after `talosctl rotate-ca`, " + importHint},
-	NoAccess:      {Unknown, "check the cluster's talosconfig or secretsBundle"},
-	Incomplete:    {Unknown, ""},
-	NotRunning:    {Unhealthy, "check `talosctl get machinestatus`, `talosctl services` and `talosctl get staticpodstatus` on it"},
-	NotRegistered: {Unhealthy, "check `talosctl logs kubelet` on it"},
-	NotReady:      {Unhealthy, "check `kubectl describe node`, the CNI, and `talosctl logs kubelet`"},
-	Pressure:      {Unhealthy, "its kubelet evicts pods and refuses new ones: check `kubectl describe node`, and the eviction thresholds in its machine config"},
-	NodeUnknown:   {Unknown, "check `kubectl get nodes`"},
-	APIDown:       {Unknown, "check the control planes"},
-	Failing:       {Unhealthy, "it may not survive a reboot: fix its machine config, and run `provision config apply --cluster NAME`; " + controllerLogHint},
-	Retrying:      {Unknown, "wait: a controller retries within 90 seconds"},
-	Diagnostic:    {Unhealthy, "`talosctl get diagnostics --nodes HOST -o yaml` has the details; if its machine config is the cause, fix it and run `provision config apply --cluster NAME`"},
-	Cordoned:      {Healthy, "if no job is changing it, `provision resume --cluster NAME` continues the stopped one, or uncordons it"},
+	Unreachable:   {Unhealthy, advice.Text("check its console and its network")},
+	Maintenance:   {Unhealthy, advice.Format("it has no machine config: install it with %s", advice.Install.OnCluster())},
+	WrongCluster:  {Unknown, advice.Format("fix its address in the inventory, or use the talosconfig of its cluster; after `talosctl rotate-ca`, %s", importHint)},
+	NoAccess:      {Unknown, advice.Text("check the cluster's talosconfig or secretsBundle")},
+	Incomplete:    {Unknown, nil},
+	NotRunning:    {Unhealthy, advice.Text("check `talosctl get machinestatus`, `talosctl services` and `talosctl get staticpodstatus` on it")},
+	NotRegistered: {Unhealthy, advice.Text("check `talosctl logs kubelet` on it")},
+	NotReady:      {Unhealthy, advice.Text("check `kubectl describe node`, the CNI, and `talosctl logs kubelet`")},
+	Pressure:      {Unhealthy, advice.Text("its kubelet evicts pods and refuses new ones: check `kubectl describe node`, and the eviction thresholds in its machine config")},
+	NodeUnknown:   {Unknown, advice.Text("check `kubectl get nodes`")},
+	APIDown:       {Unknown, advice.Text("check the control planes")},
+	Failing:       {Unhealthy, advice.Format("it may not survive a reboot: fix its machine config, and run %s; %s", advice.ConfigApply.OnCluster(), controllerLogHint)},
+	Retrying:      {Unknown, advice.Text("wait: a controller retries within 90 seconds")},
+	Diagnostic:    {Unhealthy, advice.Format("%s has the details; if its machine config is the cause, fix it and run %s", advice.Talosctl("get", "diagnostics", "-o", "yaml"), advice.ConfigApply.OnCluster())},
+	Cordoned:      {Healthy, advice.Format("if no job is changing it, %s continues the stopped one, or uncordons it", advice.Resume.OnCluster())},
 
-	NetworkPodFailing:  {Unhealthy, "if a change of the machine config is the cause, revert it and run `provision config apply --cluster NAME`, with --no-health if Talos' own check waits for the pod"},
-	NetworkPodsUnknown: {Healthy, "check `kubectl get pods --all-namespaces`"},
+	NetworkPodFailing:  {Unhealthy, advice.Format("if a change of the machine config is the cause, revert it and run %s, with --no-health if Talos' own check waits for the pod", advice.ConfigApply.OnCluster())},
+	NetworkPodsUnknown: {Healthy, advice.Text("check `kubectl get pods --all-namespaces`")},
 
-	EtcdUnreachable: {Unhealthy, "check `talosctl etcd status` and `talosctl logs etcd` on the control planes"},
-	EtcdMembers:     {Unhealthy, "only the control planes may be members, and all of them must be: check `talosctl etcd members`, and remove other members with `talosctl etcd remove-member`"},
-	EtcdLearner:     {Unhealthy, "wait until the member is promoted; it does not vote yet"},
-	EtcdAlarm:       {Unhealthy, "for NOSPACE, run `provision cluster defrag NAME`; for CORRUPT, reinstall the member's node, and then run `talosctl etcd alarm disarm`"},
-	EtcdErrors:      {Unhealthy, "check `talosctl etcd status` and the etcd logs"},
-	EtcdNoLeader:    {Unhealthy, "etcd has no quorum: check the etcd logs of the control planes before anything else"},
-	EtcdLeaders:     {Unhealthy, "wait until the election ends; if the leaders still differ, check the network between the control planes"},
-	EtcdLag:         {Unhealthy, "wait until the member has caught up; if it does not, check its disk and its network"},
+	EtcdUnreachable: {Unhealthy, advice.Text("check `talosctl etcd status` and `talosctl logs etcd` on the control planes")},
+	EtcdMembers:     {Unhealthy, advice.Text("only the control planes may be members, and all of them must be: check `talosctl etcd members`, and remove other members with `talosctl etcd remove-member`")},
+	EtcdLearner:     {Unhealthy, advice.Text("wait until the member is promoted; it does not vote yet")},
+	EtcdAlarm:       {Unhealthy, advice.Format("for NOSPACE, run %s; for CORRUPT, reinstall the member's node, and then run `talosctl etcd alarm disarm`", advice.Defrag.OnCluster())},
+	EtcdErrors:      {Unhealthy, advice.Text("check `talosctl etcd status` and the etcd logs")},
+	EtcdNoLeader:    {Unhealthy, advice.Text("etcd has no quorum: check the etcd logs of the control planes before anything else")},
+	EtcdLeaders:     {Unhealthy, advice.Text("wait until the election ends; if the leaders still differ, check the network between the control planes")},
+	EtcdLag:         {Unhealthy, advice.Text("wait until the member has caught up; if it does not, check its disk and its network")},
 	EtcdSize:        {Healthy, defragHint},
 
-	Expires: {Healthy, ""}, // the remedy depends on the certificate
-	Expired: {Unhealthy, ""},
+	Expires: {Healthy, nil}, // the remedy depends on the certificate
+	Expired: {Unhealthy, nil},
 
-	Rotating: {Healthy, "unless it is running, continue it with `provision cluster rotate NAME`"},
+	Rotating: {Healthy, advice.Format("unless it is running, continue it with %s", advice.Rotate.OnCluster())},
 }
 
 // Hint returns the usual remedy for a code.
-func (c Code) Hint() string { return meanings[c].hint }
+func (c Code) Hint() advice.Hint { return meanings[c].hint }
 
 // Finding is one reason why a cluster is not healthy, or a warning. It contains no secret.
 type Finding struct {
@@ -114,20 +114,16 @@ type Finding struct {
 	// Subject tells the findings of one node and code apart: a controller, a diagnostic, an alarm or a certificate.
 	Subject string `json:"subject,omitempty"`
 	Text    string `json:"text"`
-	Hint    string `json:"hint,omitempty"`
+	// Hint is complete in a Verdict. Before that, an empty one stands for the usual remedy of the code.
+	Hint string `json:"hint,omitempty"`
 }
 
 func find(code Code, node, format string, args ...any) Finding {
-	return Finding{Code: code, Status: meanings[code].status, Node: node, Text: fmt.Sprintf(format, args...), Hint: code.Hint()}
+	return Finding{Code: code, Status: meanings[code].status, Node: node, Text: fmt.Sprintf(format, args...)}
 }
 
-// ChooseHint returns a reader's own hint for the code, unless the finding has a more specific one.
-func ChooseHint(f Finding, general string) string {
-	if f.Hint == f.Code.Hint() {
-		return general
-	}
-	return f.Hint
-}
+// Advise returns the remedy of a finding, with the names of its subject.
+func Advise(f Finding, s advice.Subject) string { return cmp.Or(f.Hint, f.Code.Hint().For(s)) }
 
 func (f Finding) about(subject string) Finding {
 	f.Subject = subject
@@ -167,10 +163,12 @@ func Judge(o Observation) Verdict {
 	if o.Partial || len(o.controlPlanes()) == 0 {
 		etcd = slices.DeleteFunc(etcd, func(f Finding) bool { return f.Node == "" && (f.Code == EtcdMembers || f.Code == EtcdUnreachable) })
 	}
+	allReject := o.AllReject()
 	apiDown, hosts := o.apiDown(), make(map[string]string, len(o.Nodes))
 	for _, n := range o.Nodes {
 		hosts[n.Name] = n.Talos.Host
-		v.Findings = append(v.Findings, n.findings(o.Listed, apiDown)...)
+		n.Installed = n.Installed || allReject
+		v.Findings = append(v.Findings, n.findings(o.Cluster, o.Listed, apiDown)...)
 		if n.Object != nil && n.Object.Cordoned {
 			v.Findings = append(v.Findings, find(Cordoned, n.Name, "it is cordoned by provision").about(n.Name))
 		}
@@ -183,30 +181,28 @@ func Judge(o Observation) Verdict {
 	}
 	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.networkFindings(), o.Warnings(), o.rotationFindings())
 	for i, f := range v.Findings {
+		f.Hint = Advise(f, advice.Subject{Cluster: o.Cluster, Node: f.Node, Host: hosts[f.Node]})
 		if f.Code == Unreachable && !o.isInstalled(f.Node) { // it may wait in maintenance mode at a leased address
-			f.Hint = "if it is not installed yet, `provision plan --cluster NAME` shows what it lacks; otherwise " + f.Hint
+			f.Hint = "if it is not installed yet, " + advice.Plan.Of(o.Cluster).Inline() + " shows what it lacks; otherwise " + f.Hint
 		}
 		if f.Code == Unreachable && o.Etcd.Leader() != "" { // a removal needs the quorum
 			f.Hint += "; " + DeadHint(o.Cluster, f.Node)
 		}
-		v.Findings[i].Hint = FillHint(f.Hint, o.Cluster, hosts[f.Node])
+		v.Findings[i] = f
 	}
 	v.Status = StatusOf(v.Findings)
 	return v
 }
 
+func (o Observation) subject() advice.Subject { return advice.Subject{Cluster: o.Cluster} }
+
 func (o Observation) isInstalled(name string) bool {
 	return slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.Name == name && n.Installed })
 }
 
-// FillHint makes the commands of a remedy complete.
-func FillHint(hint, cluster, host string) string {
-	return strings.NewReplacer(" NAME", " "+cluster, "--nodes HOST", "--nodes "+cmp.Or(host, "HOST")).Replace(hint)
-}
-
 // RemoveDeadCommand returns the command that removes a node that does not respond.
 func RemoveDeadCommand(cluster, node string) string {
-	return "provision remove " + node + " --cluster " + cluster + " --dead"
+	return advice.Remove.Of(cluster, node).With("--dead").String()
 }
 
 // DeadHint ends the remedy for a member that does not respond.

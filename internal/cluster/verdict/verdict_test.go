@@ -3,6 +3,7 @@ package verdict
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -176,7 +177,7 @@ func TestARotationIsTheLikelyCauseOnlyForAMachineOfTheCluster(t *testing.T) {
 		o := sound()
 		o.Nodes[3].Installed, o.Nodes[3].Talos = installed, talos.Running{State: talos.Configured, WrongPKI: true, Err: talos.ErrWrongPKI}
 		f := Judge(o).Findings[0]
-		if f.Code != WrongCluster || !strings.Contains(f.Hint, command) || (f.Hint == FillHint(RotatedTalosCAHint, "prod", "")) != installed {
+		if f.Code != WrongCluster || !strings.Contains(f.Hint, command) || (f.Hint == RotatedTalosCAHint.For(o.subject())) != installed {
 			t.Errorf("installed: %t: %+v", installed, f)
 		}
 	}
@@ -197,5 +198,17 @@ func TestARotationIsOnlyAdvisedForACAThatItCanReplace(t *testing.T) {
 		if hint := Judge(o).Findings[0].Hint; hint == "" || strings.Contains(hint, "`provision cluster rotate prod --secrets "+c.name+"`") != c.advised {
 			t.Errorf("%s in %d days: %q", c.name, c.days, hint)
 		}
+	}
+}
+
+func TestCredentialsThatAllNodesRejectAreTakenToBeOutdatedWithoutAnyState(t *testing.T) {
+	t.Parallel()
+	o := sound()
+	for i := range o.Nodes {
+		o.Nodes[i].Talos = talos.Running{State: talos.Configured, WrongPKI: true, Err: talos.ErrWrongPKI}
+	}
+	found := Judge(o).Findings
+	if len(found) != len(o.Nodes) || slices.ContainsFunc(found, func(f Finding) bool { return f.Hint != RotatedTalosCAHint.For(o.subject()) }) {
+		t.Errorf("got %+v", found)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -77,9 +77,9 @@ func UniqueNames(paths []string, all []talos.Disk) (names []string) {
 
 // WipeCommand returns the command that wipes the disks with some names.
 func WipeCommand(n inventory.Node, names []string, method talos.WipeMethod) string {
-	words := []string{"provision", "wipe", n.Name, "--cluster", n.Cluster, "--disk", strings.Join(names, ",")}
+	command := advice.Wipe.Of(n.Cluster, n.Name).With("--disk", strings.Join(names, ","))
 	if method == talos.WipeZeroes {
-		words = append(words, "--method", string(method))
+		command = command.With("--method", string(method))
 	}
-	return wording.Command(words...)
+	return command.String()
 }

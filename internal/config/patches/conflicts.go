@@ -18,6 +18,8 @@ type Conflict struct {
 	Proven []Move
 	// Note says what to do about the other values.
 	Note string
+	// Secret means that the generated config has a value of the secrets bundle there.
+	Secret bool
 }
 
 // Move is a value that both forms have.
@@ -129,18 +131,15 @@ func clusterConflicts() []Conflict {
 		{Key: "machine.controlPlane.scheduler", Kind: "KubeSchedulerConfig", ControlPlane: true, Moves: enabled},
 		{Key: "cluster.clusterName", Kind: "KubeClusterConfig", Moves: move("", as, "clusterName")},
 		{Key: "cluster.controlPlane.endpoint", Kind: "KubeClusterConfig", Moves: move("", as, "endpoint")},
-		{Key: "cluster.id", Kind: "DiscoveryIdentityConfig", Proven: move("", as), Note: fromBundle},
-		{Key: "cluster.secret", Kind: "DiscoveryIdentityConfig", Proven: move("", as), Note: fromBundle},
-		{Key: "cluster.ca", Kind: "KubeAPIServerCAConfig", Proven: move("", as), Note: fromBundle},
-		{Key: "cluster.aggregatorCA", Kind: "KubeAggregatorCAConfig", ControlPlane: true, Proven: move("", as), Note: fromBundle},
-		{Key: "cluster.serviceAccount", Kind: "KubeServiceAccountConfig", ControlPlane: true, Proven: move("", as), Note: fromBundle},
-		{Key: "cluster.secretboxEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Proven: move("", as), Note: fromBundle},
-		{Key: "cluster.aescbcEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Proven: move("", as), Note: olderKey},
+		{Key: "cluster.id", Kind: "DiscoveryIdentityConfig", Proven: move("", as), Note: fromBundle, Secret: true},
+		{Key: "cluster.secret", Kind: "DiscoveryIdentityConfig", Proven: move("", as), Note: fromBundle, Secret: true},
+		{Key: "cluster.ca", Kind: "KubeAPIServerCAConfig", Proven: move("", as), Note: fromBundle, Secret: true},
+		{Key: "cluster.aggregatorCA", Kind: "KubeAggregatorCAConfig", ControlPlane: true, Proven: move("", as), Note: fromBundle, Secret: true},
+		{Key: "cluster.serviceAccount", Kind: "KubeServiceAccountConfig", ControlPlane: true, Proven: move("", as), Note: fromBundle, Secret: true},
+		{Key: "cluster.secretboxEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Proven: move("", as), Note: fromBundle, Secret: true},
+		{Key: "cluster.aescbcEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Proven: move("", as), Note: olderKey, Secret: true},
 	}
 }
-
-// HasSecret reports whether the generated config has a value of the secrets bundle there.
-func (c Conflict) HasSecret() bool { return c.Note == fromBundle || c.Note == olderKey }
 
 // olderKey is the note for the AES-CBC key, which a bundle with a secretbox key lacks.
 const olderKey = "remove it only if the secrets bundle has it as aescbcencryptionsecret; otherwise keep it as the key key1 of an aescbc provider"

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory/program"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
@@ -86,7 +87,7 @@ func (s *Step) runProgram(ctx context.Context, t Target) error {
 	command.Dir = s.dir()
 	command.Env = append(command.Environ(), "KUBECONFIG="+kubeconfig, "PROVISION_CLUSTER="+t.Name)
 	err = command.Run()
-	byHand := "to see its output, run it manually with the kubeconfig of `provision cluster kubeconfig " + t.Name + "`"
+	byHand := "to see its output, run it manually with the kubeconfig of " + advice.Kubeconfig.Of(t.Name).Inline()
 	switch exit, exited := errors.AsType[*exec.ExitError](err); {
 	case err == nil:
 		return nil

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -17,7 +17,7 @@ func OfRollout(kind rollout.Kind, r web.UpgradeRequest) string {
 	if r.Method == "disk" { // the default
 		r.Method = ""
 	}
-	return format(kind.Command, r.Cluster, map[string]string{
+	return format(advice.Verb(kind.Command).Of(r.Cluster), map[string]string{
 		"node": r.Nodes, "selector": r.Selector, "exclude": r.Exclude, "to": r.To, "kubernetes": r.ToKubernetes, "method": r.Method, "api": r.API,
 		"max-unavailable": r.MaxUnavailable, "canary": r.Canary, "order": r.Order, "running-kubernetes": r.KubernetesVersion,
 		"allow-breaking": r.AllowBreaking, "manifests": r.Manifests, "gate-timeout": r.GateTimeout, "pull-timeout": r.PullTimeout,
@@ -27,16 +27,16 @@ func OfRollout(kind rollout.Kind, r web.UpgradeRequest) string {
 		"stops": r.Stops, "no-drain": r.NoDrain, "evict-bare-pods": r.EvictBarePods, "keep-emptydir": r.KeepEmptyDir, "no-health": r.NoHealth,
 		"single-node": r.SingleNode, "bmc-rescue": r.BMCRescue, "powercycle": r.PowerCycle, "retry": r.Retry, "downgrade": r.Downgrade,
 		"outside-window": r.OutsideWindow, "continue": r.Continue, "no-snapshot": r.NoSnapshot,
-	})
+	}).String()
 }
 
 // OfRemoval is OfRollout for a removal.
 func OfRemoval(r web.RemovalRequest) string {
-	return format("remove "+r.Node, r.Cluster, map[string]string{"drain-timeout": r.DrainTimeout, "wipe-volumes": r.WipeVolumes}, map[string]bool{
+	return format(advice.Remove.Of(r.Cluster, r.Node), map[string]string{"drain-timeout": r.DrainTimeout, "wipe-volumes": r.WipeVolumes}, map[string]bool{
 		"dead": r.Dead, "to-maintenance": r.ToMaintenance, "accept-dhcp": r.AcceptDHCP, "accept-data-loss": r.AcceptDataLoss,
 		"evict-bare-pods": r.EvictBarePods, "outside-window": r.OutsideWindow, "no-snapshot": r.NoSnapshot,
 		"wipe-data-disks=" + r.WipeDataDisks: r.WipeDataDisks != "",
-	})
+	}).String()
 }
 
 // OfWipe is OfRollout for a wipe.
@@ -44,48 +44,45 @@ func OfWipe(r web.WipeRequest) string {
 	if r.Method == string(talos.WipeFast) {
 		r.Method = ""
 	}
-	return format("wipe "+r.Node, r.Cluster, map[string]string{
+	return format(advice.Wipe.Of(r.Cluster, r.Node), map[string]string{
 		"disk": strings.Join(r.Disks, ","), "method": r.Method, "wipe-volumes": r.WipeVolumes, "drain-timeout": r.DrainTimeout,
 	}, map[string]bool{
 		"reboot": r.Reboot, "skip-checks": r.SkipChecks, "outside-window": r.OutsideWindow, "no-drain": r.NoDrain, "no-health": r.NoHealth,
 		"no-snapshot": r.NoSnapshot, "single-node": r.SingleNode, "evict-bare-pods": r.EvictBarePods,
-	})
+	}).String()
 }
 
 // OfInstall is OfRollout for an installation.
 func OfInstall(r web.RunRequest) string {
-	return format("install", r.Cluster, map[string]string{
+	return format(advice.Install.Of(r.Cluster), map[string]string{
 		"node": r.Nodes, "selector": r.Selector, "exclude": r.Exclude, "reinstall": r.Reinstall, "drain-timeout": r.DrainTimeout,
 		"wipe-volumes": r.WipeVolumes, "until": r.Until, "max-failures": r.MaxFailures,
 	}, map[string]bool{
 		"accept-data-loss": r.AcceptDataLoss, "outside-window": r.OutsideWindow, "no-drain": r.NoDrain, "evict-bare-pods": r.EvictBarePods,
 		"all-at-once": r.AllAtOnce, "wipe-data-disks=" + r.WipeDataDisks: r.WipeDataDisks != "",
-	})
+	}).String()
 }
 
 // OfRestore is OfRollout for an etcd restore. It lacks --identity, because the request has the key and not its file.
 func OfRestore(r web.RestoreRequest) string {
-	command := format("cluster restore", r.Cluster, map[string]string{
+	command := format(advice.Restore.Of(r.Cluster), map[string]string{
 		"snapshot": r.Snapshot, "lost": strings.Join(r.Lost, ","), "wipe-volumes": r.WipeVolumes,
 	}, map[string]bool{"accept-data-loss": r.AcceptDataLoss, "no-save": r.NoSave, "skip-hash-check": r.SkipHashCheck})
 	for _, recipient := range r.SaveRecipients {
-		command += " " + wording.Command("--save-recipient", recipient)
+		command = command.With("--save-recipient", recipient)
 	}
-	return command
+	return command.String()
 }
 
-// format leaves out the flags that are empty or false.
-func format(command, cluster string, values map[string]string, switches map[string]bool) string {
-	words := append(strings.Fields("provision "+command), "--cluster", cluster)
+// format adds the flags that are neither empty nor false.
+func format(command advice.Command, values map[string]string, switches map[string]bool) advice.Command {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if values[name] != "" {
-			words = append(words, "--"+name, values[name])
-		}
+		command = command.WithValue("--"+name, values[name])
 	}
 	for _, name := range slices.Sorted(maps.Keys(switches)) {
 		if switches[name] {
-			words = append(words, "--"+name)
+			command = command.With("--" + name)
 		}
 	}
-	return wording.Command(words...)
+	return command
 }

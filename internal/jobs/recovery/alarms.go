@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/safety/guard"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -24,9 +25,9 @@ func (e *alarmError) Error() string {
 
 func (e *alarmError) remedy() string {
 	if e.alarm == talos.AlarmNoSpace {
-		return fmt.Sprintf("raise cluster.etcd.extraArgs.quota-backend-bytes, and run `provision config apply --cluster %s`", e.cluster)
+		return fmt.Sprintf("raise cluster.etcd.extraArgs.quota-backend-bytes, and run %s", advice.ConfigApply.Of(e.cluster).Inline())
 	}
-	return fmt.Sprintf("restore an earlier snapshot with `provision cluster restore %s --snapshot NAME --accept-data-loss`", e.cluster)
+	return fmt.Sprintf("restore an earlier snapshot with %s", advice.Restore.Of(e.cluster).With("--snapshot", "SNAPSHOT", "--accept-data-loss").Inline())
 }
 
 // onlyReturned drops any error but an *alarmError.

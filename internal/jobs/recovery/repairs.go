@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -52,7 +53,7 @@ func (r *Restore) repairs() []repair {
 		r.renewTokens, "delete the Secrets of the type kubernetes.io/service-account-token, and create them again", false,
 	}, repair{
 		rotation.KubernetesCA, "restart the pods, which may have read the old Kubernetes CA, under their disruption budgets",
-		r.restartPods, "run `" + wording.Command("provision", "reboot", "--cluster", r.Request.Cluster) + "`", false,
+		r.restartPods, "run " + advice.Reboot.Of(r.Request.Cluster).Inline(), false,
 	}, repair{
 		rotation.EncryptionKey, "rewrite the Secrets with the current encryption key",
 		r.rewriteSecrets, "run `kubectl get secrets --all-namespaces --output json | kubectl replace --filename -`", false,
@@ -73,7 +74,7 @@ func (r *Restore) runRepair(ctx context.Context, one repair) error {
 	api, err := r.reachKubernetes(ctx)
 	if err == nil {
 		if err = one.do(ctx, api); err != nil && one.revokes {
-			return fmt.Errorf("%w; or %s, and end the restore with `provision cluster restore %s --abandon`", err, one.byHand, r.cluster.Name)
+			return fmt.Errorf("%w; or %s, and end the restore with %s", err, one.byHand, advice.Restore.Of(r.cluster.Name).With("--abandon").Inline())
 		}
 	}
 	if err == nil || ctx.Err() != nil {

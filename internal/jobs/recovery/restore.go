@@ -20,6 +20,7 @@ import (
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -210,7 +211,7 @@ func (r *Restore) notes() (notes []string) {
 		notes = append(notes, "Without an ETCD partition, Talos can only wipe all of EPHEMERAL, with its images and logs.")
 	}
 	if waiting := planesThat(r.planes, func(p plane) bool { return p.state == planeMaintenance }); len(waiting) > 0 {
-		notes = append(notes, fmt.Sprintf("In maintenance mode: %s. Run `provision install --cluster %s` after the restore.", planeNames(waiting), r.Request.Cluster))
+		notes = append(notes, fmt.Sprintf("In maintenance mode: %s. Run %s after the restore.", planeNames(waiting), advice.Install.Of(r.Request.Cluster).Inline()))
 	}
 	return notes
 }
@@ -253,7 +254,7 @@ func (r *Restore) failed(ctx context.Context, err error) error {
 		return ctx.Err()
 	}
 	event := r.event(lifecycle.Failed, "the etcd restore failed")
-	event.Error, event.Hint = err.Error(), fmt.Sprintf("fix that, and continue with `provision cluster restore %s`", r.Request.Cluster)
+	event.Error, event.Hint = err.Error(), fmt.Sprintf("fix that, and continue with %s", advice.Restore.Of(r.Request.Cluster).Inline())
 	if !r.begun {
 		event.Hint = "nothing was changed, and the restore has ended: fix that, and run the same command again"
 	}

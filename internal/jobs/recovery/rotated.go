@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/backup/etcdsnapshot"
 	"github.com/talos-provision/provision/internal/config/rotation"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // remnant is what etcd keeps of a secret.
@@ -167,7 +167,7 @@ func (r *Restore) bundleNotes() []string {
 	case r.bundleErr != nil:
 		return []string{fmt.Sprintf("The snapshot was not checked for rotated secrets: %v", r.bundleErr)}
 	case r.bundle != nil && r.bundle.Rotation != nil:
-		return []string{"A rotation is unfinished. After the restore, continue it with `" + wording.Command("provision", "cluster", "rotate", r.Request.Cluster) + "`."}
+		return []string{"A rotation is unfinished. After the restore, continue it with " + advice.Rotate.Of(r.Request.Cluster).Inline() + "."}
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/backup/etcdsnapshot"
 	"github.com/talos-provision/provision/internal/backup/unpack"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -30,7 +31,7 @@ func (r *Restore) verifySnapshot(ctx context.Context) (snapshot web.RestoreSnaps
 	refuse := func(code string, reason error, hint string) (web.RestoreSnapshot, []web.Obstacle, error) {
 		return snapshot, []web.Obstacle{obstacle(code, "", fmt.Sprintf("%s: %v", filepath.Base(snapshot.Location), reason), hint)}, ctx.Err()
 	}
-	another := fmt.Sprintf("choose another from `provision cluster backup list %s` with --snapshot NAME", r.Request.Cluster)
+	another := fmt.Sprintf("choose another from %s with --snapshot NAME", advice.BackupList.Of(r.Request.Cluster).Inline())
 	contents, err := r.inspectSnapshot(ctx, snapshot.Location)
 	if errors.Is(err, unpack.ErrWrongKey) || errors.Is(err, unpack.ErrUnsupported) || errors.Is(err, etcdsnapshot.ErrNoChecksum) { // each has its remedy
 		return refuse(codeSnapshotUnusable, err, "")
@@ -144,7 +145,7 @@ func (r *Restore) findSnapshot(ctx context.Context, name string) (web.RestoreSna
 	case err == nil:
 		return web.RestoreSnapshot{Location: found.Location, Taken: found.Taken}, nil
 	case errors.Is(err, backup.ErrNotFound):
-		hint := fmt.Sprintf("specify a file, or a backup from `provision cluster backup list %s`, with --snapshot", r.Request.Cluster)
+		hint := fmt.Sprintf("specify a file, or a backup from %s, with --snapshot", advice.BackupList.Of(r.Request.Cluster).Inline())
 		if name == "" {
 			hint = cmp.Or(r.offerSurvivor(ctx), hint)
 		}

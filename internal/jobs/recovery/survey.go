@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -119,7 +119,7 @@ func (r *Restore) hasLeader(ctx context.Context, m *observation.Machine) bool {
 	return status.Leader != 0 || err != nil && m.Running.Etcd.Healthy
 }
 
-const splitHint = "with its old data it could form a second cluster: power it off, or name it with --lost %s if it will not come back"
+const splitHint = "with its old data it could form a second cluster: power it off; or, if it will not come back, run `%s`"
 
 // refusals returns all reasons against the next steps.
 func (r *Restore) refusals(ctx context.Context, planes []plane) (all []web.Obstacle, err error) {
@@ -141,7 +141,7 @@ func (r *Restore) refusals(ctx context.Context, planes []plane) (all []web.Obsta
 	}
 	if !slices.ContainsFunc(planes, plane.takesPart) {
 		all = append(all, obstacle(preflight.CodeUnreachable, "", "no configured control plane responds",
-			fmt.Sprintf("bring one back; or, on new or wiped hardware, run `provision install --cluster %[1]s --until installed`, and then `provision cluster restore %[1]s`", r.Request.Cluster)))
+			fmt.Sprintf("bring one back; or, on new or wiped hardware, run %s, and then %s", advice.Install.Of(r.Request.Cluster).With("--until", "installed").Inline(), advice.Restore.Of(r.Request.Cluster).Inline())))
 	}
 	leaders := planesThat(planes, r.losesQuorum)
 	if len(leaders) > 0 && !slices.Contains(r.record.Approved.Accepted, approval.DataLoss) {
@@ -157,15 +157,16 @@ func (r *Restore) refusals(ctx context.Context, planes []plane) (all []web.Obsta
 // commandWithLost returns the requested restore with one more lost control plane. Flags that accept a loss of data are left to
 // the operator.
 func (r *Restore) commandWithLost(name string) string {
-	words := []string{"provision", "cluster", "restore", r.Request.Cluster, "--lost", strings.Join(append(slices.Clone(r.Request.Lost), name), ",")}
-	if r.Request.Snapshot != "" {
-		words = append(words, "--snapshot", r.Request.Snapshot)
-	}
-	return wording.Command(words...)
+	request := r.Request
+	request.Lost = append(slices.Clone(request.Lost), name)
+	request.AcceptDataLoss = false
+	request.NoSave = false
+	request.WipeVolumes = ""
+	return commandline.OfRestore(request)
 }
 
 func (r *Restore) startOver() string {
-	return fmt.Sprintf("start over after `provision cluster restore %s --abandon`", r.Request.Cluster)
+	return fmt.Sprintf("start over after %s", advice.Restore.Of(r.Request.Cluster).With("--abandon").Inline())
 }
 
 func (r *Restore) refusalsOf(p plane) (all []web.Obstacle) {
@@ -175,7 +176,7 @@ func (r *Restore) refusalsOf(p plane) (all []web.Obstacle) {
 		return []web.Obstacle{obstacle(preflight.CodeWrongCluster, name, fmt.Sprintf("Talos at %s cannot be verified as this node: %v", p.Host, cmp.Or(p.Running.Err, errors.New(cmp.Or(p.Conflict, "it reports no known identity")))),
 			"fix its address or identity in the inventory, or the talosconfig of its cluster")}
 	case p.state == planeUnreachable:
-		return []web.Obstacle{obstacle(preflight.CodeUnreachable, name, "it does not respond, and is not known to be powered off", fmt.Sprintf(splitHint, name))}
+		return []web.Obstacle{obstacle(preflight.CodeUnreachable, name, "it does not respond, and is not known to be powered off", fmt.Sprintf(splitHint, r.commandWithLost(name)))}
 	case p.System != observation.Configured:
 		return nil
 	case slices.Contains(r.Request.Lost, name):
@@ -201,8 +202,8 @@ func (r *Restore) strangeControlPlane(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	name, _, _ := strings.Cut(observer.StrangeControlPlane(ctx, r.cluster.Nodes()[0]), " ")
-	return name, ctx.Err()
+	stranger, _ := observer.StrangeControlPlane(ctx, r.cluster.Nodes()[0])
+	return stranger.Name(), ctx.Err()
 }
 
 // resurvey observes the control planes right before a step that cannot be undone (I15). It fails unless the plan still holds.

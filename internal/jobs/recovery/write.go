@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
@@ -42,7 +43,7 @@ func (r *Restore) verifyWrite(ctx context.Context) error {
 		return cmp.Or(onlyReturned(alarm), refused, alarm)
 	})
 	if err != nil && onlyReturned(err) == nil {
-		return fmt.Errorf("%w; to end the restore without that, run `provision cluster restore %s --abandon`", err, r.cluster.Name)
+		return fmt.Errorf("%w; to end the restore without that, run %s", err, advice.Restore.Of(r.cluster.Name).With("--abandon").Inline())
 	}
 	return err
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // Kind describes a kind of rollout. Its texts may contain {cluster}, {from}, {to} and {reboots}.
@@ -128,7 +128,7 @@ func VersionValue(version string) string { return "version=" + version }
 func SchematicValue(id string) string { return "schematic=" + id }
 
 // ResumeCommand returns the command that continues every kind of rollout, and lifts the suspensions of a cluster.
-func ResumeCommand(cluster string) string { return "provision resume --cluster " + cluster }
+func ResumeCommand(cluster string) string { return advice.Resume.Of(cluster).String() }
 
 // RestoreNamesHint is the remedy for an unfinished rollout whose nodes were renamed.
 func RestoreNamesHint(cluster, job string) string {
@@ -137,7 +137,7 @@ func RestoreNamesHint(cluster, job string) string {
 
 // GiveUpCommand returns the command that ends an open job of any kind without continuing it.
 func GiveUpCommand(cluster, job string) string {
-	return ResumeCommand(cluster) + " " + wording.Command("--abandon", job)
+	return advice.Resume.Of(cluster).With("--abandon", job).String()
 }
 
 // NameJob names an open job of any kind for people. nodes may be empty.

@@ -3,6 +3,8 @@ package rollout
 import (
 	"cmp"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // The stored node states whose labels depend on the kind.
@@ -34,7 +36,7 @@ var outcomes = []struct{ state, messagePrefix, label string }{
 	{"Gated", "", "Started"},
 	{"Cordoned", NotCordoned, "Proceeding"},
 	{"Drained", NotDrained, "Undrained"},
-	{"Drained", "drained", "Drained"},
+	{"Drained", wording.Drained, "Drained"},
 	{"Drained", "", "Proceeding"},  // a later message does not tell whether the drain was skipped
 	{"Uncordoned", "", "Verified"}, // also a node that was never cordoned gets here
 	{"Pending", GivenBack, "Stopped"},
@@ -85,3 +87,12 @@ func State(label string) string {
 	}
 	return label
 }
+
+// waitingCheck begins the name of a check of /readyz, which monitors may match.
+const waitingCheck = "upgrade of "
+
+// NameWaitingCheck returns the name of the check that warns of a cluster's waiting rollout.
+func NameWaitingCheck(cluster string) string { return waitingCheck + cluster }
+
+// IsWaitingCheck reports whether NameWaitingCheck has made a name.
+func IsWaitingCheck(name string) bool { return strings.HasPrefix(name, waitingCheck) }

@@ -1,6 +1,10 @@
 package rollout
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/talos-provision/provision/internal/util/wording"
+)
 
 func TestALabelSaysWhatHappened(t *testing.T) {
 	t.Parallel()
@@ -24,6 +28,21 @@ func TestALabelSaysWhatHappened(t *testing.T) {
 		label := Of(c.kind).Label(c.state, c.message)
 		if label != c.label || State(label) != c.countsAs {
 			t.Errorf("%+v: the label is %s, and counts as %s", c, label, State(label))
+		}
+	}
+}
+
+// Released states have only these phrases, so another wording would relabel their records and events.
+func TestThePhrasesThatStatesStoreKeepTheirValues(t *testing.T) {
+	t.Parallel()
+	for phrase, stored := range map[string]string{
+		NotCordoned: "it is neither cordoned nor drained", wording.Drained: "drained", NotDrained: "its pods stay where they are", GivenBack: "unchanged: ",
+		EndedWithout: "its rollout has ended early, and the node is in service", EndedHalfway: "its rollout has ended, but ",
+		PullFailed: "an image cannot be pulled, so no further node is changed", RemovedBy: "removed from its cluster by ", leftCluster: "has left the cluster",
+		IsSuspended: " is suspended ", WasResumed: " was resumed by ", NameWaitingCheck("prod"): "upgrade of prod",
+	} {
+		if phrase != stored {
+			t.Errorf("%q has become %q", stored, phrase)
 		}
 	}
 }

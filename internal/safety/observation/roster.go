@@ -177,17 +177,34 @@ func (o *Observer) identify(ctx context.Context, n inventory.Node, members []mem
 	return roster{members: members, index: identity.NewIndex(candidates)}
 }
 
-// StrangeControlPlane returns a control plane that a node's cluster lists and the inventory does not
-// have, or "".
-func (o *Observer) StrangeControlPlane(ctx context.Context, n inventory.Node) string {
+// Stranger is a member that its cluster lists, and that the inventory lacks.
+type Stranger struct {
+	Hostname  string
+	Addresses []string
+}
+
+func (s Stranger) String() string {
+	return strings.TrimSpace(s.Hostname + " " + strings.Join(s.Addresses, " "))
+}
+
+// Name returns its hostname, or else its first address.
+func (s Stranger) Name() string {
+	if s.Hostname == "" && len(s.Addresses) > 0 {
+		return s.Addresses[0]
+	}
+	return s.Hostname
+}
+
+// StrangeControlPlane returns a control plane that a node's cluster lists and the inventory does not have.
+func (o *Observer) StrangeControlPlane(ctx context.Context, n inventory.Node) (_ Stranger, found bool) {
 	nodes := o.Fleet.cluster(n.Cluster)
 	for _, m := range o.roster(ctx, n).members {
 		known := o.Fleet.Match(m.facts).Outcome != identity.Nobody || slices.ContainsFunc(nodes, func(n inventory.Node) bool { return m.is(n.Name, n.IP) })
 		if parseRole(m.Role) == ControlPlane && !known {
-			return strings.TrimSpace(m.key())
+			return Stranger{Hostname: m.Hostname, Addresses: m.Addresses}, true
 		}
 	}
-	return ""
+	return Stranger{}, false
 }
 
 // Workers counts the nodes of a cluster that the inventory does not call control planes.

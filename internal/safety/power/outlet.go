@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/outlet"
 	"github.com/talos-provision/provision/internal/safety/preflight"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -58,7 +58,7 @@ func (o *Outlet) Feeds(m *observation.Machine) bool {
 
 // Command returns the command line with which a person switches the outlet: on, off or cycle.
 func (o *Outlet) Command(action string) string {
-	return wording.Command("provision", "bmc", "power", action, "--cluster", o.node.Cluster, "--node", o.node.Name)
+	return advice.Verb("bmc power "+action).Of(o.node.Cluster, o.node.Name).String()
 }
 
 // MayCut returns a preflight.Refusal unless the outlet may be switched off. confirmed means that a person was shown that

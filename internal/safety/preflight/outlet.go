@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -25,7 +26,7 @@ func outletOwnerHeld(r request) (text, hint string) {
 		return "", ""
 	}
 	return DescribeOutletOwner(r.Machine) + ": " + owner.Hold.Text(owner.Cluster, owner.Node),
-		fmt.Sprintf("fix power.parameters; if the cables were moved, first run `provision release %s --cluster %s`", owner.Node, owner.Cluster)
+		fmt.Sprintf("fix power.parameters; if the cables were moved, first run %s", advice.Release.Of(owner.Cluster, owner.Node).Inline())
 }
 
 func outletOwnerStale(r request) (text, hint string) {

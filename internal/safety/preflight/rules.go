@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/input/bmcaddr"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 const (
@@ -209,7 +210,7 @@ func (r request) rotatedHint() string {
 	if !r.Running.WrongPKI || !r.Known.InstalledInCluster() {
 		return ""
 	}
-	return verdict.FillHint(verdict.RotatedTalosCAHint, r.Node.Cluster, "")
+	return verdict.RotatedTalosCAHint.For(advice.Subject{Cluster: r.Node.Cluster})
 }
 
 // secretsRefused finds the secrets of another cluster. With them, the node's volumes cannot be read, and it would get keys

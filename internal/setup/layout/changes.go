@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -156,7 +157,7 @@ func (e *editor) setKey(k key) error {
 		case before == after:
 		case n.Installed && !slices.Contains(records, k.name):
 			return fmt.Errorf("%w: %s is installed, and its %s would change from %q to %q, which the running node would not pick up: "+
-				"keep that value, or change it in %s and see what that takes with `provision plan --cluster %s`", ErrRefused, n.Name, k.name, before, after, e.fileFor(n, k.name), e.Name)
+				"keep that value, or change it in %s and see what that takes with %s", ErrRefused, n.Name, k.name, before, after, e.fileFor(n, k.name), advice.Plan.Of(e.Name).Inline())
 		case common:
 			e.set(e.fileFor(n, k.name), k.name, values...)
 		default:

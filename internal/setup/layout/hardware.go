@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -61,7 +62,7 @@ func (n *Node) SetDisk(path string) error {
 	}
 	switch {
 	case found && disk.ReadOnly:
-		return fmt.Errorf("%s of %s is not writable: `provision describe %[2]s` shows its disks", path, n.Name)
+		return fmt.Errorf("%s of %s is not writable: %s shows its disks", path, n.Name, advice.Describe.Of(n.Cluster, n.Name).Inline())
 	case found:
 		n.InstallDisk = n.Hardware.PathOf(disk)
 	case path == "":
@@ -120,7 +121,7 @@ func (n *Node) hasCards(wanted []string) error {
 	for _, card := range wanted {
 		mac := identity.NormalizeMAC(strings.TrimPrefix(card, "enx"))
 		if !slices.ContainsFunc(n.Hardware.Cards, func(c store.Card) bool { return c.Name == card || mac != "" && c.MAC == mac }) {
-			return fmt.Errorf("%s has no NIC %s: `provision describe %[1]s` shows its NICs", n.Name, card)
+			return fmt.Errorf("%s has no NIC %s: %s shows its NICs", n.Name, card, advice.Describe.Of(n.Cluster, n.Name).Inline())
 		}
 	}
 	return nil

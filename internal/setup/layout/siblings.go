@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/discovery"
@@ -51,11 +52,11 @@ func (c Completion) Complete(dir, cluster string, changes []discovery.Change, ne
 			siblings := n.siblings(members, c.Pool.Network)
 			if err := n.takeNetwork(siblings, one); err != nil {
 				n.Node = n.before
-				one.Notes = []string{fmt.Sprintf("not completed: %v; a run takes it to maintenance mode, and then `provision cluster init %s` completes it", err, cluster)}
+				one.Notes = []string{fmt.Sprintf("not completed: %v; a run takes it to maintenance mode, and then %s completes it", err, advice.ClusterInit.Of(cluster).Inline())}
 				continue
 			}
 			if err := c.takeDisk(n, siblings, one.Drives); err != nil {
-				one.Notes = append(one.Notes, fmt.Sprintf("no install disk: %v; unless a patch selects one, a run takes it to maintenance mode, and then `provision cluster init %s` proposes one", err, cluster))
+				one.Notes = append(one.Notes, fmt.Sprintf("no install disk: %v; unless a patch selects one, a run takes it to maintenance mode, and then %s proposes one", err, advice.ClusterInit.Of(cluster).Inline()))
 			}
 			nodes, told = append(nodes, n), append(told, one)
 		}

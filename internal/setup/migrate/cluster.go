@@ -21,6 +21,7 @@ import (
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/setup/checkout"
 	"github.com/talos-provision/provision/internal/setup/protection"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -155,7 +156,7 @@ func (c *cluster) checkNodes() error {
 			"Turn the running configs into patches first:\n  %s", whole, c.adoptCommand())
 	case old != "":
 		return refuse("the documents need Talos 1.14, and the talosVersion of %s is older. Raise it in the inventory, one minor version at a time, and upgrade first:\n  %s",
-			old, wording.Command("provision", "upgrade", "--cluster", c.Cluster))
+			old, advice.Upgrade.Of(c.Cluster).String())
 	}
 	return nil
 }

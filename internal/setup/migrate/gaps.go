@@ -185,7 +185,7 @@ func (a *attempt) canWrite(c canonical.Change) bool {
 	case slices.Contains([]string{"SysctlConfig", "SysfsConfig", "EnvironmentConfig"}, c.Kind):
 		return true
 	case i >= 0:
-		return !patches.Conflicts()[i].HasSecret()
+		return !patches.Conflicts()[i].Secret
 	}
 	return effectOf([]edit{{kind: c.Kind, path: c.Path}}) != ""
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/backup/agekeys"
 	"github.com/talos-provision/provision/internal/jobs/recovery"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -84,7 +85,7 @@ func (b *Backups) Verify(ctx context.Context, r web.VerifyRequest) (web.Verified
 	keys := agekeys.NewKeyring(string(r.Identities))
 	verified, err := b.etcd.Verify(ctx, backup.Reader{Backups: b.etcd.Repository, Keys: keys, SkipHashCheck: r.SkipHashCheck}, r.Name)
 	if errors.Is(err, backup.ErrNotFound) && r.Name != "" {
-		err = web.NotFound("%v; `provision cluster backup list %s` shows the names", err, b.etcd.Cluster.Name)
+		err = web.NotFound("%v; %s shows the names", err, advice.BackupList.Of(b.etcd.Cluster.Name).Inline())
 	}
 	if locked := recovery.LockedHeaders(keys); err != nil && len(locked) > 0 {
 		refusal := web.Unavailable(err, "")

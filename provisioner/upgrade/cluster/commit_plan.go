@@ -157,8 +157,8 @@ func withoutForeignText(plan upgrade.Plan) upgrade.Plan {
 			if f.Code == upgrade.CodeConfigUnknown {
 				plain.Text = f.Text // it is from proposedConfigs
 			}
-			plain.Blocks, plain.Hint = f.Blocks, strings.ReplaceAll(plain.Hint, "--cluster NAME", "--cluster "+plan.Cluster)
-			codes = append(codes, plain)
+			plain.Blocks = f.Blocks
+			codes = append(codes, plain.About(plan.Cluster, ""))
 		}
 		return codes
 	}

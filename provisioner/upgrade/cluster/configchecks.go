@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -59,9 +60,9 @@ func (c *nodeConfigs) needsUpgrade(name, talosVersion string, running machinecon
 }
 
 // upgradeFirst stands for the errors of a config that needsUpgrade. Their hints would have the commit reverted.
-func upgradeFirst(name, talosVersion string) upgrade.Finding {
+func upgradeFirst(cluster, name, talosVersion string) upgrade.Finding {
 	f := upgrade.Find(upgrade.CodeConfigInvalid, name, "its new machine config needs the inventory's talosVersion, and it still runs Talos %s", talosVersion)
-	f.Hint = "first run `provision upgrade --cluster NAME --stops`, and then repeat this command"
+	f.Hint = "first run " + advice.Upgrade.Of(cluster).With("--stops").Inline() + ", and then repeat this command"
 	return f
 }
 

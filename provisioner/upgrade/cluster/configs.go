@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -111,7 +112,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 		return d
 	case found.Refusal != "":
 		if d = find(upgrade.CodeConfigForbidden, "%s", found.Refusal); found.Rotated {
-			d.Findings[0].Hint = verdict.RotatedSecretsHint
+			d.Findings[0].Hint = verdict.RotatedSecretsHint.For(advice.Subject{Cluster: c.u.live.Name})
 		}
 		return d
 	case d.NewHost != "" && !d.Live:
@@ -120,7 +121,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 		return find(upgrade.CodeConfigUndone, "it rolled back the same config in an earlier rollout")
 	}
 	if c.needsUpgrade(name, talosVersion, found.Active) {
-		d.Findings = []upgrade.Finding{upgradeFirst(name, talosVersion)}
+		d.Findings = []upgrade.Finding{upgradeFirst(c.u.live.Name, name, talosVersion)}
 		return d
 	}
 	if err := c.u.checkEndpoint(ctx, found); err != nil {

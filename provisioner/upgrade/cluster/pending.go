@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/pending"
 	"github.com/talos-provision/provision/internal/cluster/systempods"
 	"github.com/talos-provision/provision/internal/config/drift"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -246,10 +247,9 @@ func (u *Upgrade) addUnapplied(ctx context.Context, plan *upgrade.Plan) error {
 	for _, paths := range slices.Sorted(maps.Keys(nodes)) {
 		f := upgrade.Find(upgrade.CodeInstallUnapplied, "", "%s: the inventory's %s is not applied, so this upgrade would use the old value", shorten(nodes[paths]), paths)
 		if upgradeComesFirst.Load() {
-			f.Hint = "the config needs the new Talos, so upgrade now, and afterwards run `provision config apply --cluster NAME`; the key takes effect in the following upgrade"
+			f.Hint = "the config needs the new Talos, so upgrade now, and afterwards run " + advice.ConfigApply.Of(plan.Cluster).Inline() + "; the key takes effect in the following upgrade"
 		}
-		f.Hint = strings.ReplaceAll(f.Hint, "--cluster NAME", "--cluster "+plan.Cluster)
-		plan.Findings = append(plan.Findings, f)
+		plan.Findings = append(plan.Findings, f.About(plan.Cluster, ""))
 	}
 	return ctx.Err()
 }

@@ -1,7 +1,8 @@
 package cluster
 
 import (
-	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"cmp"
+
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/internal/util/fault"
@@ -73,8 +74,8 @@ func (r *Removal) findings(s situation) []upgrade.Finding {
 		if refusal.Code == preflight.CodeEtcd && len(s.Etcd.Findings) > 0 {
 			for _, f := range s.Etcd.Findings { // each has a code and a remedy of its own
 				converted := upgrade.Find(upgrade.Code(f.Code), f.Node, "%s", f.Text)
-				converted.Hint = verdict.ChooseHint(f, converted.Hint)
-				found = append(found, converted)
+				converted.Hint = cmp.Or(f.Hint, converted.Hint)
+				found = append(found, converted.About(r.node.Cluster, ""))
 			}
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -64,14 +65,14 @@ func (r *Removal) lookAtNextBoot(ctx context.Context, s situation) (next unconfi
 
 // nextSteps says how a node is installed after its removal to maintenance mode.
 func (r *Removal) nextSteps() string {
-	selection := r.node.Name + " --cluster " + r.node.Cluster
+	install := advice.Install.Of(r.node.Cluster, r.node.Name).Inline()
 	switch {
 	case !r.ToMaintenance:
 		return ""
 	case r.node.Install:
-		return "provision release " + selection + ", then provision install " + selection
+		return advice.Release.Of(r.node.Cluster, r.node.Name).Inline() + ", then " + install
 	}
-	return "set install: true in " + r.node.File + ", then provision install " + selection // install: false ends its hold
+	return "set install: true in " + r.node.File + ", then " + install // install: false ends its hold
 }
 
 func losesAddress(s situation, applies bool) string {

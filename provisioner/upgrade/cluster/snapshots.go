@@ -8,8 +8,8 @@ import (
 	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/internal/jobs/commandline"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -78,7 +78,7 @@ func (u *Upgrade) checkSnapshotStorage(ctx context.Context, o upgrade.Options, p
 	waived.NoSnapshot = true
 	command := commandline.OfRollout(u.kind(), waived)
 	if plan.Continues != "" {
-		command = rollout.ResumeCommand(plan.Cluster) + " --no-snapshot"
+		command = advice.Resume.Of(plan.Cluster).With("--no-snapshot").String()
 	}
 	plan.Findings = append(plan.Findings, u.storageFindings(ctx, o, command)...)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -111,7 +112,7 @@ func (w *Wipe) planGuards(ctx context.Context) ([]upgrade.Finding, error) {
 	case err != nil:
 		return nil, err
 	case stored && run.Finished.IsZero(): // it may be the reboot of this wipe, and the reason why the node is silent
-		return []upgrade.Finding{{Code: CodeUnfinished, Blocks: upgrade.ScopeRun, Text: "a rollout of the cluster is unfinished: " + run.ID, Hint: "first run " + rollout.ResumeCommand(w.node.Cluster)}}, nil
+		return []upgrade.Finding{{Code: CodeUnfinished, Blocks: upgrade.ScopeRun, Text: "a rollout of the cluster is unfinished: " + run.ID, Hint: "first run " + advice.Resume.Of(w.node.Cluster).Inline()}}, nil
 	case w.machine.System != observation.Configured:
 		return nil, nil
 	}
@@ -139,7 +140,7 @@ func (w *Wipe) planReboot(ctx context.Context) (found []upgrade.Finding, err err
 	}
 	w.reboot = u
 	for _, f := range w.rebootPlan.All() {
-		f.Hint = rollout.OmitExclude(f.Hint)
+		f.Hint = rollout.OmitExclude(string(f.Code), f.Hint)
 		switch {
 		case f.Code == upgrade.CodeCheckPassed, f.Code == upgrade.CodeCheckFailed: // guardFindings has them
 		case f.Blocks == upgrade.ScopeRun, f.Node == w.node.Name, f.Node == "":

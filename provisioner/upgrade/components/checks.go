@@ -51,7 +51,7 @@ func (r *Runner) nodeFindings(m machine, stops []upgrade.Version) []upgrade.Find
 			f.Hint = "Kubernetes cannot be downgraded, so an upgrade that has begun must be finished: set kubernetesVersion, or --kubernetes, to " + v.String() + " or newer"
 			found = append(found, f)
 		default:
-			found = slices.Concat(found, optionFindings(m.Name, c, spec, v, r.o.Target), r.pinFindings(m, c, stops))
+			found = slices.Concat(found, optionFindings(r.o.Cluster, m.Name, c, spec, v, r.o.Target), r.pinFindings(m, c, stops))
 		}
 	}
 	if len(stops) > 0 {

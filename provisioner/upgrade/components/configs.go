@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/safety/guard"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -67,7 +68,7 @@ func (r *ConfigRunner) Run(ctx context.Context) (upgrade.Result, error) {
 	result, err := r.Runner.Run(ctx)
 	if left := r.step.rehearsal.Left; len(left) > 0 {
 		f := upgrade.Find(upgrade.CodeManifest, "", "these objects are kept, although they are no longer in the Talos manifests: %s", strings.Join(left, ", "))
-		f.Hint = "delete them with kubectl; on Talos 1.13 and later, `provision config apply --cluster " + result.Cluster + " --manifests prune` does so"
+		f.Hint = "delete them with kubectl; on Talos 1.13 and later, " + advice.ConfigApply.Of(result.Cluster).With("--manifests", "prune").Inline() + " does so"
 		if r.step.lacksProxy.Load() {
 			warning := r.step.warnOfMissingProxy()
 			f.Text += "; " + warning.Text

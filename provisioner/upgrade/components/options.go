@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -90,7 +91,7 @@ func settingsOf(c talos.Component, spec talos.ComponentSpec) []setting {
 }
 
 // optionFindings reports the options with which a component would not start, and the gates for which that is unknown.
-func optionFindings(node string, c talos.Component, spec talos.ComponentSpec, from, to upgrade.Version) []upgrade.Finding {
+func optionFindings(cluster, node string, c talos.Component, spec talos.ComponentSpec, from, to upgrade.Version) []upgrade.Finding {
 	if from.Minor >= to.Minor {
 		return nil
 	}
@@ -116,7 +117,7 @@ func optionFindings(node string, c talos.Component, spec talos.ComponentSpec, fr
 	var found []upgrade.Finding
 	if len(gone) > 0 {
 		f := upgrade.Find(upgrade.CodeObsolete, node, "%s %s would not start with %s", c, to, strings.Join(gone, ", "))
-		found = append(found, variant(f, upgrade.ScopeRun, "remove these settings from the machine config, and run `provision config apply --cluster NAME` before the upgrade"))
+		found = append(found, variant(f, upgrade.ScopeRun, "remove these settings from the machine config, and run "+advice.ConfigApply.Of(cluster).Inline()+" before the upgrade"))
 	}
 	if len(unchecked) > 0 {
 		f := upgrade.Find(upgrade.CodeObsoleteUnknown, node, "these feature gates of %s are unchecked for %s: %s", c, to, strings.Join(unchecked, ", "))

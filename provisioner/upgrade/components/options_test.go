@@ -43,7 +43,7 @@ func TestAnOptionThatTheTargetRejectsBlocksAndAnUncheckedGateIsNamed(t *testing.
 		"flag of Talos":          {talos.APIServer, talos.ComponentSpec{Args: []string{"--cloud-provider=external"}, TalosFlags: []string{"cloud-provider"}}, 32, 33, "", ""},
 	} {
 		var scopes upgrade.Scope
-		for _, f := range optionFindings("n", tt.component, tt.spec, upgrade.Version{Major: 1, Minor: tt.from}, upgrade.Version{Major: 1, Minor: tt.to, Patch: 1}) {
+		for _, f := range optionFindings("prod", "n", tt.component, tt.spec, upgrade.Version{Major: 1, Minor: tt.from}, upgrade.Version{Major: 1, Minor: tt.to, Patch: 1}) {
 			if scopes += f.Blocks; !strings.Contains(f.Text, tt.names) || strings.Contains(f.Text, "hunter2") {
 				t.Errorf("%s: %v, want %s", name, f, tt.names)
 			}

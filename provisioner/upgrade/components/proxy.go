@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -23,6 +24,6 @@ func hasFlannelWithoutProxy(objects []map[string]any) bool {
 // warnOfMissingProxy blocks nothing, because the cluster may get its service proxy from elsewhere.
 func (r *Runner) warnOfMissingProxy() upgrade.Finding {
 	f := upgrade.Find(upgrade.CodeManifest, "", "the current manifests have Flannel without kube-proxy: once kube-proxy is deleted, Services and cluster DNS stop working")
-	f.Hint = "do not prune unless another service proxy runs: enable kube-proxy in the machine config, and run `provision config apply --cluster " + r.o.Cluster + "`"
+	f.Hint = "do not prune unless another service proxy runs: enable kube-proxy in the machine config, and run " + advice.ConfigApply.Of(r.o.Cluster).Inline()
 	return f
 }

@@ -77,7 +77,7 @@ func TestAnUpgradeIsStoppedWhereTheDaemonWorksOnIt(t *testing.T) {
 	if diff := cmp.Diff([]string{"upgrade of k8s-prod"}, p.control.Stopped()); diff != "" {
 		t.Errorf("stopped (-want +got):\n%s", diff)
 	}
-	if said := words(p.get("/runs/u1?done=halted")); !strings.Contains(said, "provision resume --cluster NAME") {
+	if said := words(p.get("/runs/u1?done=halted")); !strings.Contains(said, "how to continue") || strings.Contains(said, "NAME") {
 		t.Errorf("the page after the stop says: %s", said)
 	}
 }

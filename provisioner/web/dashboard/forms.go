@@ -24,7 +24,7 @@ type formHandler func(r *http.Request, v Viewer) (next string, err error)
 var notices = map[string]string{
 	"held":        "Held. No run touches this node's power until it is released.",
 	"released":    "Released. Runs may work on this node again.",
-	"stopped":     "Stopped. To continue the run, use `provision resume --cluster NAME`.",
+	"stopped":     "Stopped. The cluster's page shows how to continue the job.",
 	"interrupted": "Stopped. To continue, run the same command again.",
 	"resumed":     "Resumed.",
 	"changed":     "The plan has changed, and nothing was resumed. Review it again.",
@@ -34,7 +34,7 @@ var notices = map[string]string{
 // noticeOf returns the message that the query of a page asks for, or "".
 func noticeOf(query url.Values) string {
 	if kind, known := rollout.Find(query.Get("kind")); known && query.Get("done") == "halted" {
-		return "Stopped. To continue the " + kind.Noun + ", use `" + rollout.ResumeCommand("NAME") + "`."
+		return "Stopped. The cluster's page shows how to continue the " + kind.Noun + "."
 	}
 	return notices[query.Get("done")]
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/probe"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -106,7 +107,7 @@ func (n nodeRow) healthNeed() need {
 	case h.Restoring: // the remedy is a command for one cluster
 		wanted.alike = n.Cluster
 	case h.Status == lifecycle.Down && strings.EqualFold(h.Power, "off") && probe.MayPowerOn(h):
-		wanted.Places = n.with(action{verb: verbPowerOn})
+		wanted.Places = n.with(action{verb: advice.PowerOn})
 	}
 	return wanted
 }

@@ -32,13 +32,13 @@ func TestEachKindOfRolloutIsShownInItsOwnWords(t *testing.T) {
 	}
 }
 
-func TestAStoppedRolloutNamesTheCommandThatContinuesIt(t *testing.T) {
+func TestTheNoticeOfAStoppedRolloutNamesItsKind(t *testing.T) {
 	t.Parallel()
 	data := ofTwelve()
 	data.Upgrades = []web.UpgradeInfo{{ID: "r", Cluster: "k8s-prod", Software: "reboot", Active: true, Nodes: []web.UpgradeNode{{Node: "node-001", State: "Upgraded"}}}}
 	p := serve(t, data, nil)
 	response, _ := p.do(http.MethodPost, "/runs/r/stop", "")
-	p.says(response.Header.Get("Location"), "provision resume --cluster NAME", "1 rebooted")
+	p.says(response.Header.Get("Location"), "how to continue the reboot", "1 rebooted")
 	if said := p.says("/runs/r?done=halted&kind=forged"); strings.Contains(said, "forged") {
 		t.Errorf("a link has put its text on the page: %s", said)
 	}

@@ -3,8 +3,10 @@ package dashboard
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // The limits keep the first page short, whatever happens to a thousand nodes.
@@ -146,7 +148,7 @@ func (n need) withCommands(now *snapshot, c commands) need {
 	for i, p := range n.Places {
 		if p.action != (action{}) {
 			n.Places[i].Command = c.forNodes(p.action, p.Cluster, p.Nodes)
-			n.Places[i].Busy = p.action.verb == verbInstall && now.installs(p.Cluster)
+			n.Places[i].Busy = p.action.verb == advice.Install && now.installs(p.Cluster)
 		}
 	}
 	return n
@@ -158,7 +160,7 @@ func (l *needList) addDaemon(now *snapshot) {
 		switch {
 		case !c.OK:
 			l.add(need{Kind: needUnhealthy, Cause: c.Name, Detail: c.What, Remedy: "check the daemon log"})
-		case c.Warns && !strings.HasPrefix(c.Name, "upgrade of "): // addBlockers says more about those
+		case c.Warns && !rollout.IsWaitingCheck(c.Name): // addBlockers says more about those
 			l.add(need{Kind: needWarning, Cause: c.Name, Detail: c.What})
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -33,7 +34,7 @@ func (n nodeRow) gist(remedy string) string {
 
 // with returns the one place of a node's need. No command can name a node that has left the inventory.
 func (n nodeRow) with(a action) []place {
-	if n.Inventory == nil && a.verb != verbRelease {
+	if n.Inventory == nil && a.verb != advice.Release {
 		a = action{}
 	}
 	return []place{{Cluster: n.Cluster, Nodes: []string{n.Node}, action: a}}
@@ -46,13 +47,13 @@ func (n nodeRow) holdNeed() need {
 	}
 	held := need{
 		Kind: needOnHold, Cause: cmp.Or(n.Hold.Reason, "no reason was given") + " (" + cmp.Or(n.Hold.By, "somebody") + ")",
-		Remedy: "release it to allow work on it again", Places: n.with(action{verb: verbRelease}),
+		Remedy: "release it to allow work on it again", Places: n.with(action{verb: advice.Release}),
 	}
 	switch {
 	case n.Hold.Removed && n.Inventory != nil: // a release would let the next run install it again
 		held.Remedy, held.Places = "delete its file from the inventory, or set `install: false`", n.with(action{})
 	case n.Hold.Removed && !n.Hold.ToMaintenance: // the deletion of its file has ended the hold of a finished removal
-		held.Remedy, held.Places = "finish its removal with `provision remove "+n.Node+" --cluster "+n.Cluster+"`", n.with(action{})
+		held.Remedy, held.Places = "finish its removal with "+advice.Remove.Of(n.Cluster, n.Node).Inline(), n.with(action{})
 	}
 	return held
 }
@@ -98,9 +99,9 @@ func (n nodeRow) failureNeed(now *snapshot) need {
 	case cause == install.CauseHeld:
 		f.Cause, f.Detail, f.Remedy = "skipped for a hold that has been released", "", "retry them"
 	case cause == "": // a rollout has given it up, and no installation
-		a = action{verb: verbPlan}
+		a = action{verb: advice.Plan}
 	case f.Kind == needHeld && cause != install.CauseTooManyFailures:
-		a = action{verb: verbPlan, until: a.until}
+		a = action{verb: advice.Plan, until: a.until}
 	}
 	f.Places = n.with(a)
 	return f
@@ -109,7 +110,7 @@ func (n nodeRow) failureNeed(now *snapshot) need {
 // retry returns the installation of the node with the limits of its last one (I16).
 func (n nodeRow) retry(now *snapshot) action {
 	r, run := n.record(), now.runOf(n)
-	return action{verb: verbInstall, until: cmp.Or(r.Until, run.Until), maxFailures: cmp.Or(r.MaxFailures, run.MaxFailures)} // older records have none
+	return action{verb: advice.Install, until: cmp.Or(r.Until, run.Until), maxFailures: cmp.Or(r.MaxFailures, run.MaxFailures)} // older records have none
 }
 
 // leftByItsRun reports whether the node's run has ended while the node was on its way.
@@ -136,7 +137,7 @@ func (l *needList) addRuns(now *snapshot, c commands) {
 		if r.Error != "" && !r.Stopped && !now.installs(r.Cluster) {
 			l.add(need{
 				Kind: needStopped, Cause: "the run of " + r.Cluster + " ended early", Detail: r.Error, Link: runURL(r.ID), More: "The run",
-				Places: []place{{Cluster: r.Cluster, Command: c.forNodes(action{verb: verbPlan, until: r.Until}, r.Cluster, nil)}},
+				Places: []place{{Cluster: r.Cluster, Command: c.forNodes(action{verb: advice.Plan, until: r.Until}, r.Cluster, nil)}},
 			})
 		}
 	}

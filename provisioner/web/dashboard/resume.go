@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/condition"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -29,7 +29,7 @@ func isResumable(c web.Condition) bool {
 	}
 	next := c.Blockers[0]
 	writesDisks := next.Code == web.BlockerInstallStopped || next.Code == web.BlockerRemoval || next.Reason == record.KindWipe
-	return strings.HasPrefix(c.Next, rollout.ResumeCommand(c.Cluster)) && !writesDisks
+	return advice.Runs(c.Next, advice.Resume) && !writesDisks
 }
 
 // resumePlan is what the button would do.
