@@ -111,7 +111,7 @@ func TestARotationByTalosctlIsRecognisedAndImportedByTheNamedCommand(t *testing.
 	var named result
 	for _, command := range []string{"plan", "config apply --dry-run", "cluster health", "config diff"} {
 		if named = s.provision(strings.Fields(command)...); !strings.Contains(named.out+named.err, "likely cause is `talosctl rotate-ca`") ||
-			!strings.Contains(named.out+named.err, "`provision "+imports+" --talosconfig FILE`") {
+			!strings.Contains(withoutConfig(named.out+named.err), "`provision "+imports+" --talosconfig FILE`") {
 			t.Errorf("%s does not name the cause and the command:\n%s%s", command, named.out, named.err)
 		}
 	}
@@ -147,7 +147,7 @@ func TestARotationByTalosctlIsRecognisedAndImportedByTheNamedCommand(t *testing.
 
 	s.rotateCA("--talos=false")
 	for _, command := range []string{"plan", "config apply --dry-run", "cluster health", "config diff"} {
-		if named = s.provision(strings.Fields(command)...); !strings.Contains(named.out+named.err, "`provision "+imports+"`") {
+		if named = s.provision(strings.Fields(command)...); !strings.Contains(withoutConfig(named.out+named.err), "`provision "+imports+"`") {
 			t.Errorf("%s does not name the command:\n%s%s", command, named.out, named.err)
 		}
 	}

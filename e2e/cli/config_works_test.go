@@ -51,7 +51,7 @@ func TestAConfigurationThatCanNeverWorkIsRefusedAtOnce(t *testing.T) {
 			if served.status != exitUsage || !strings.Contains(served.err, tc.want) {
 				t.Errorf("serve: status %d, want %d; the error %q lacks %q", served.status, exitUsage, served.err, tc.want)
 			}
-			if run.status != exitUsage || run.err != served.err {
+			if run.status != exitUsage || withoutConfig(run.err) != served.err {
 				t.Errorf("a run: status %d: %q, want the same message as from serve: %q", run.status, run.err, served.err)
 			}
 			examined := provision(t, "--config", file, "doctor", "-o", "json")

@@ -91,7 +91,7 @@ func TestAWrongInstallDiskIsToldWithATableAndItsLine(t *testing.T) {
 		status, tables int
 	}{{[]string{"--yes"}, exitFailed, 2}, {[]string{"describe", "node-01"}, exitDone, 1}} {
 		r := provision(t, append(tt.args, "--cluster", "prod", "--config", f.ConfigFile())...)
-		r.says(t, tt.status, place, "provision describe prod/node-01")
+		r.says(t, tt.status, place, "provision describe node-01 --cluster prod")
 		clitest.CheckEscaped(t, r.out, r.err)
 		if got := len(row.FindAllString(r.out+r.err, -1)); got != tt.tables {
 			t.Errorf("%s shows %d tables, want %d:\n%s%s", tt.args, got, tt.tables, r.out, r.err)

@@ -90,7 +90,9 @@ func provisionAt(t *testing.T, in io.Reader, terminal bool, args ...string) resu
 	if t.Failed() || testing.Verbose() {
 		t.Logf("provision %s: status %d\n%s%s", strings.Join(args, " "), status, out.String(), errOut.String())
 	}
-	return result{status, out.String(), errOut.String()}
+	r := result{status, out.String(), errOut.String()}
+	checkAdvice(t, args, r)
+	return r
 }
 
 // watchForks returns a function that waits until every child that is forked from now on has been executed. Until then, the

@@ -77,7 +77,7 @@ func TestI11ARenamedClusterIsDoneAndNotTouched(t *testing.T) {
 	// From now on the cluster has the new name, and nothing with the old name is left.
 	shows(t, planned(t, f, "harbour-north"), install.ActionDone, map[string]string{"node-01": "", "node-02": ""})
 	status := provision(t, "status", "--config", f.ConfigFile())
-	if strings.Contains(status.out, "harbour ") || strings.Count(status.out, "harbour-north") != 2 {
+	if strings.Contains(status.out, "harbour ") || strings.Count(status.out, "\nharbour-north ") != 2 {
 		t.Errorf("the status is\n%s", status.out)
 	}
 }

@@ -83,7 +83,7 @@ func TestTheCommandsTakeANewKindOfRolloutFromItsRow(t *testing.T) {
 		return state.SavePast(store.Past{ID: run.ID, Cluster: "prod", Upgrade: true, Kind: "trim"})
 	})
 	site := []string{"--cluster", "prod", "--config", s.ConfigFile()}
-	provision(t, append([]string{"reboot", "--abandon"}, site...)...).says(t, exitRefused, "provision disks trim --cluster prod --abandon")
+	provision(t, append([]string{"reboot", "--abandon"}, site...)...).says(t, exitRefused, "provision resume --cluster prod --abandon "+run.ID)
 	provision(t, append([]string{"history"}, site...)...).says(t, exitDone, "trim of disks")
 	s.command("--abandon").says(t, exitDone, "trim in prod")
 }

@@ -121,7 +121,7 @@ func TestARunOutlivesWhoBeganItAndIsStoppedAndCarriedOn(t *testing.T) {
 	begun := first.await("the power cycle", reaches("PowerCycled", ""))
 
 	second := provision(t, "--config", f.ConfigFile(), "--cluster", "demo", "--yes", "-o", "json")
-	second.says(t, exitRefused, begun.Run, "provision events --follow --cluster demo")
+	second.says(t, exitRefused, begun.Run, "provision events --cluster demo --follow")
 
 	if err := first.cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)

@@ -34,7 +34,9 @@ func (s bootedSite) apart(env []string, args ...string) result {
 	if err := command.Run(); command.ProcessState == nil {
 		s.t.Fatal(err)
 	}
-	return result{command.ProcessState.ExitCode(), out.String(), errOut.String()}
+	r := result{command.ProcessState.ExitCode(), out.String(), errOut.String()}
+	checkAdvice(s.t, args, r)
+	return r
 }
 
 // rulesFound returns the rules of the findings of a validation that passes.

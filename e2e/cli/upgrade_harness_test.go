@@ -141,7 +141,11 @@ func (s upgradeSite) each(n int) map[string]int {
 // says checks that a result has an exit status and contains some texts.
 func (r result) says(t *testing.T, status int, texts ...string) {
 	t.Helper()
-	clitest.CheckResult(t, r.status, r.out+r.err, status, texts...)
+	said := r.out + r.err
+	if slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, "`") && !strings.Contains(text, "--config") }) {
+		said = withoutConfig(said)
+	}
+	clitest.CheckResult(t, r.status, said, status, texts...)
 }
 
 func eventsOf(t *testing.T, out string) []store.Event {

@@ -7,14 +7,17 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/outofband"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // bmcRun is a running `provision bmc` command.
@@ -30,12 +33,16 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 		return err
 	}
 	targets, nodes, err := c.targets(ctx, s.config)
+	if c.asksDaemon(job) && c.lacksKeys(err) {
+		return c.askDaemonForPower(ctx, s, err)
+	}
 	if err != nil {
 		return err
 	}
 	r := &bmcRun{outofband.New(job, targets), s.asJSON}
+	passwords := &passwordLog{read: c.password}
 	o := outofband.Options{
-		Inventory: nodes, Configs: machineconfig.Source{Inventory: s.config.Inventory}, Known: s.knownMachines, BMCs: c.bmcs, Password: c.password, Log: s.log,
+		Inventory: nodes, Configs: machineconfig.Source{Inventory: s.config.Inventory}, Known: s.knownMachines, BMCs: c.bmcs, Password: passwords.readPassword, Log: s.log,
 		Outlets:   s.config.PowerDrivers.Open(),
 		Power:     install.Power{Parallel: s.config.Power.Parallel, Window: s.config.Power.Window},
 		Meanwhile: func(work func()) { c.meanwhile(func() string { return waitingText(r.Waiting()) }, work) },
@@ -58,10 +65,60 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	if err := r.Run(ctx, o); err != nil {
 		return err
 	}
+	if lacking := passwords.findCommonLack(); lacking != nil && c.asksDaemon(job) {
+		if err := c.askDaemonForPower(ctx, s, lacking); !errors.Is(err, lacking) {
+			return err
+		}
+	}
 	if err := show(r); err != nil {
 		return err
 	}
 	return r.status(ctx)
+}
+
+// asksDaemon reports whether the daemon's probes can stand in for a job.
+func (c *bmcCommands) asksDaemon(job outofband.Job) bool {
+	return job.Action == outofband.PowerStatus().Action && len(c.given.addresses) == 0
+}
+
+func (c *bmcCommands) askDaemonForPower(ctx context.Context, s *session, cause error) error {
+	return s.withProbes(ctx, cause, func(remote *web.Client) error {
+		r, err := s.readProbedPower(ctx, remote)
+		if err != nil {
+			return err
+		}
+		if err := c.printResults(r); err != nil {
+			return err
+		}
+		return r.status(ctx)
+	})
+}
+
+// passwordLog notes whether a command has got any BMC password.
+type passwordLog struct {
+	read    func(context.Context, inventory.BMC) (string, error)
+	mu      sync.Mutex
+	gotOne  bool
+	lastErr error
+}
+
+func (p *passwordLog) readPassword(ctx context.Context, b inventory.BMC) (string, error) {
+	password, err := p.read(ctx, b)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.gotOne = p.gotOne || err == nil
+	p.lastErr = err
+	return password, err
+}
+
+// findCommonLack returns an error if every attempt has failed.
+func (p *passwordLog) findCommonLack() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.gotOne {
+		return nil
+	}
+	return p.lastErr
 }
 
 // openTrace creates the file of --trace. Only its owner may read it, because it contains serials and addresses.

@@ -39,9 +39,10 @@ func (a *app) openCluster(ctx context.Context) (*health.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := configured(health.Open(a.flags.cluster, nodes, machineconfig.Source{Inventory: c.Inventory}))
-	if err == nil {
-		r.SetPeers(tree.Nodes)
+	r, err := health.Open(a.flags.cluster, nodes, machineconfig.Source{Inventory: c.Inventory})
+	if err != nil {
+		return nil, err // like every error without a status, it ends the command as one of configuration
 	}
-	return r, err
+	r.SetPeers(tree.Nodes)
+	return r, nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func clusterHealthCommand(a *app) *cobra.Command {
@@ -30,7 +31,8 @@ member that has no file there.
 
 health prints what fails with its remedy, and a summary. It ends as soon as the cluster is
 known to be unhealthy; with --timeout, it waits for a recovery. -o wide lists every node,
-check and certificate.
+check and certificate. On a host that lacks the cluster's keys, health shows the daemon's
+verdict, which omits Talos' own check.
 
 Exit status: 0 healthy and in sync; 1 unhealthy, unknown or drifted; 2 usage,
 configuration or inventory error.`,
@@ -39,17 +41,37 @@ configuration or inventory error.`,
   provision cluster health k8s-prod --timeout 10m -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			waits := cmd.Flags().Changed("timeout")
 			r, err := a.openCluster(cmd.Context())
+			if a.lacksKeys(err) {
+				return a.askDaemonForHealth(cmd.Context(), err, timeout, waits)
+			}
 			if err != nil {
 				return err
 			}
 			a.recallMachines(cmd.Context(), r)
-			return a.clusterHealth(cmd.Context(), r, timeout, cmd.Flags().Changed("timeout"))
+			return a.clusterHealth(cmd.Context(), r, timeout, waits)
 		},
 	}
 	const patience = time.Minute
 	c.Flags().DurationVar(&timeout, "timeout", patience, "how long to wait for the cluster to become healthy")
 	return c
+}
+
+func (a *app) askDaemonForHealth(ctx context.Context, cause error, timeout time.Duration, waits bool) error {
+	s, err := a.open()
+	if err != nil {
+		return err
+	}
+	if !waits {
+		timeout = 0
+	}
+	return s.withProbes(ctx, cause, func(remote *web.Client) error {
+		if err := s.needCluster(ctx); err != nil {
+			return err
+		}
+		return s.showProbedHealth(ctx, remote, timeout)
+	})
 }
 
 // recallMachines tells a cluster what the state knows. Health works without a state, as on a laptop.
@@ -114,8 +136,12 @@ func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time
 	if err != nil {
 		return err
 	}
-	report := r.Report(check, nodes)
-	if err := a.printHealthReport(report, asJSON); err != nil {
+	return a.concludeHealth(r.Report(check, nodes))
+}
+
+// concludeHealth prints the verdict, and returns its exit status.
+func (a *app) concludeHealth(report health.Report) error {
+	if err := a.printHealthReport(report, a.printsData()); err != nil {
 		return err
 	}
 	if !report.Healthy {
@@ -202,8 +228,9 @@ func ailing(nodes []health.Node) []health.Node {
 func printNodeHealth(w io.Writer, nodes []health.Node, wide bool) error {
 	if !wide {
 		rows := make([][]string, 0, len(nodes))
-		for _, n := range ailing(nodes) {
-			rows = append(rows, []string{n.Node + ":", strings.Join(n.Problems, "; ")})
+		problemsOf := func(n health.Node) string { return strings.Join(n.Problems, "; ") }
+		for _, g := range grouped(ailing(nodes), problemsOf, func(n health.Node) string { return n.Node }) {
+			rows = append(rows, []string{foldNames(g.names) + ":", g.key})
 		}
 		return bareTable(w, rows)
 	}

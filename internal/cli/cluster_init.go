@@ -210,7 +210,7 @@ func (s *session) initCluster(ctx context.Context, c *clusterAnswers, f clusterI
 	if err != nil {
 		return err
 	}
-	if err = s.reviewConfigs(c); err == nil && f.secrets != "" {
+	if result.talosconfigFails, err = s.reviewConfigs(c); err == nil && f.secrets != "" {
 		err = s.warnOfSharedSecrets()
 	}
 	if err != nil {
@@ -225,17 +225,21 @@ func (s *session) initCluster(ctx context.Context, c *clusterAnswers, f clusterI
 
 // reviewConfigs prints what the next run would find in the written configs, such as a missing route.
 // Nodes without a disk are told of separately.
-func (s *session) reviewConfigs(c *clusterAnswers) error {
+func (s *session) reviewConfigs(c *clusterAnswers) (talosconfigFails bool, _ error) {
 	tree, _, err := s.readInventory(s.config)
 	if err != nil {
-		return err
+		return false, err
 	}
 	open := layout.Names(c.withoutDisk())
-	findings, err := s.checkMachineConfigs(s.config, slices.DeleteFunc(tree.Nodes, func(n inventory.Node) bool {
-		return n.Cluster != c.Name || !n.Install || slices.Contains(open, n.Name)
-	}))
+	members := slices.DeleteFunc(tree.Nodes, func(n inventory.Node) bool { return n.Cluster != c.Name })
+	installs := slices.DeleteFunc(slices.Clone(members), func(n inventory.Node) bool { return !n.Install || slices.Contains(open, n.Name) })
+	findings, err := s.checkMachineConfigs(s.config, installs)
+	if len(installs) == 0 && len(members) > 0 { // the talosconfig of a running cluster can expire too
+		findings, err = s.checkMachineConfigs(s.config, members[:1])
+		findings = slices.DeleteFunc(findings, func(f inventory.Finding) bool { return f.Rule != inventory.RuleConfigClient })
+	}
 	s.printFindings(findings)
-	return err
+	return slices.ContainsFunc(findings, func(f inventory.Finding) bool { return f.Rule == inventory.RuleConfigClient }), err
 }
 
 // warnOfSharedSecrets is for --secrets, which may name the bundle of another cluster.

@@ -33,6 +33,8 @@ type initResult struct {
 	from      machineconfig.Cluster
 	plainKeys bool   // the keys are in a file of Dir that git ignores
 	defaults  string // the path of the cluster's _defaults.yaml
+	// talosconfigFails means that a warning has said how to replace the talosconfig.
+	talosconfigFails bool
 }
 
 func newInitResult(inventoryDir string, configs *layout.Configs, from machineconfig.Cluster, written []string) initResult {
@@ -51,9 +53,12 @@ func (r initResult) printFiles(w io.Writer) {
 		content, _ := fileset.Read(path) // it was just written
 		say(w, "wrote %s%s\n", path, describeProtection("", sops.Recipients(content)))
 	}
-	if len(r.InventoryFiles) > 0 {
+	switch {
+	case len(r.InventoryFiles) > 0:
 		say(w, "wrote %s\n", english.Plural(len(r.InventoryFiles), "inventory file", ""))
-	} else if len(r.Files) == 0 {
+	case len(r.Files) == 0 && r.talosconfigFails:
+		say(w, "No file was written. The talosconfig needs the step in the warning above.\n")
+	case len(r.Files) == 0:
 		say(w, "All files are up to date.\n")
 	}
 	say(w, "\nTalos %s with Kubernetes %s, installed from %s\n", r.TalosVersion, r.KubernetesVersion, r.Image)

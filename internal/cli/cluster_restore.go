@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/backup/agekeys"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -225,33 +226,31 @@ func (s *session) confirmRestore(ctx context.Context, plan web.RestorePlan) erro
 }
 
 func (s *session) tellAbandoned(info web.RestoreInfo, identity string) {
-	again := []string{"provision", "cluster", "restore", info.Cluster}
-	if info.Snapshot != "" { // an older daemon does not report it
-		again = append(again, "--snapshot", info.Snapshot)
-	}
-	if identity != "" {
-		again = append(again, "--identity", identity)
-	}
+	again := advice.Restore.Of(info.Cluster).WithValue("--snapshot", info.Snapshot).WithValue("--identity", identity)
 	say(s.errOut, "The restore %s of %s is abandoned.\n", info.ID, info.Cluster)
 	switch empty := strings.Join(info.Empty, ", "); {
 	case info.Recovering != "":
-		say(s.errOut, "The old etcd data is gone from %s, and %s was told to recover the snapshot. Check the result:\n  provision cluster health %s\nIf etcd does not start:\n",
-			empty, info.Recovering, info.Cluster)
+		say(s.errOut, "The old etcd data is gone from %s, and %s was told to recover the snapshot. Check the result:\n  %s\nIf etcd does not start:\n",
+			empty, info.Recovering, advice.Health.Of(info.Cluster).With(s.flags.location()...))
 	case empty != "":
 		say(s.errOut, "These control planes are EMPTY, and nothing was recovered: %s. To get the cluster's data back:\n", empty)
 	}
-	say(s.errOut, "  %s\n", quotedWords(again))
+	say(s.errOut, "  %s\n", again.With(s.flags.location()...))
 }
 
 func (s *session) tellRestored(plan web.RestorePlan) {
 	say(s.errOut, "%s is restored. Next:\n", plan.Cluster)
+	recommend := func(command advice.Command, comment string) {
+		say(s.errOut, "  %s%s\n", s.flags.placeCommand(command.String()), comment)
+	}
 	for _, p := range plan.ControlPlanes {
-		switch p.State {
+		switch install := advice.Install.Of(plan.Cluster, p.Node); p.State {
 		case "powered-off", "lost":
-			say(s.errOut, "  provision install --cluster %[2]s --node %[1]s --reinstall %[1]s   # keep it off until then\n", p.Node, plan.Cluster)
+			recommend(install.With("--reinstall", p.Node), "   # keep it off until then")
 		case "maintenance":
-			say(s.errOut, "  provision install --cluster %s --node %s\n", plan.Cluster, p.Node)
+			recommend(install, "")
 		}
 	}
-	say(s.errOut, "  provision reboot --cluster %[1]s   # pods still cache the newer state\n  provision resume --cluster %[1]s   # automatic work is suspended\n", plan.Cluster)
+	recommend(advice.Reboot.Of(plan.Cluster), "   # pods still cache the newer state")
+	recommend(advice.Resume.Of(plan.Cluster), "   # automatic work is suspended")
 }

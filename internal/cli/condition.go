@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -17,6 +18,9 @@ func (s *session) conditions(ctx context.Context, d client, cluster string) ([]w
 	all, err := d.Conditions(ctx, cluster)
 	for i := range all {
 		all[i] = all[i].Via(s.flags.location()...)
+		if !s.asJSON {
+			all[i].Next = s.flags.addSudo(all[i].Next)
+		}
 	}
 	// Without a daemon, nothing is probed. A line that only says so would be on every screen.
 	return slices.DeleteFunc(all, func(c web.Condition) bool { return d.own() && c.Status == web.ConditionUnknown }), err
@@ -108,7 +112,7 @@ func withoutEndedHints(now fleetStatus, nodes []heldNode) []heldNode {
 	nodes = slices.Clone(nodes)
 	for i, n := range nodes {
 		if ended[n.Run] && n.State == string(lifecycle.Failed) && n.Hint != "" {
-			nodes[i].Hint = "its rollout has ended: `provision plan --cluster " + n.Cluster + "` shows what is left to do"
+			nodes[i].Hint = "its rollout has ended: " + advice.Plan.Of(n.Cluster).Inline() + " shows what is left to do"
 		}
 	}
 	return nodes

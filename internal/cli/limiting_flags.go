@@ -72,9 +72,6 @@ func refuseEmptyArguments(c *cobra.Command, args []string) error {
 // them. It never repeats a permission such as --yes or --reinstall (I15).
 func (f flags) propose(command string, args ...string) string {
 	words := slices.Concat([]string{"provision"}, strings.Fields(command), args)
-	if command == "install" && f.sudo {
-		words = slices.Insert(words, 0, "sudo")
-	}
 	selects := func(flag string) bool { return slices.Contains(ruleOf(command).selects, flag) }
 	for _, kept := range []struct {
 		flag, value string
@@ -91,13 +88,14 @@ func (f flags) propose(command string, args ...string) string {
 			words = append(words, "--"+kept.flag, kept.value)
 		}
 	}
-	return quotedWords(append(words, f.location()...))
+	return f.addSudo(quotedWords(append(words, f.location()...)))
 }
 
 // location returns the flags that lead to the same inventory and the same daemon.
 func (f flags) location() (words []string) {
 	for _, given := range [][]string{{"--config", f.config}, {"--inventory", f.inventory}, {"--state", f.state}, {"--server", f.server}, {"--token-file", f.tokenFile}} {
-		if given[1] != "" {
+		hasLogin := strings.Contains(given[1], "://") && strings.Contains(given[1], "@") // I9
+		if given[1] != "" && !hasLogin {
 			words = append(words, given...)
 		}
 	}

@@ -24,6 +24,9 @@ import (
 // findOwnInventory returns the inventory that the operator means, or "". A daemon's settings name the clone in which they
 // were generated, which nobody updates. With those, the clone around the working directory counts.
 func (a *app) findOwnInventory(c *settings.File) string {
+	if a.commit.Load() != nil {
+		return ""
+	}
 	if a.namesInventory() {
 		return c.Inventory
 	}

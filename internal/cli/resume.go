@@ -256,13 +256,18 @@ type resumeJob struct {
 	r *resumption
 }
 
+// codesWithRolloutFlag are the refusals that a flag of the rollout's own command overcomes.
+var codesWithRolloutFlag = []upgrade.Code{
+	upgrade.CodeCanaryUnknown, upgrade.CodeDowngrade, upgrade.CodeHealth, upgrade.CodeKubernetesAPI, upgrade.CodeKubernetesPath,
+	upgrade.CodeKubernetesUnsure, upgrade.CodeNeedsUncordon, upgrade.CodePath, upgrade.CodePathUnknown, upgrade.CodeSingleNode,
+}
+
 // review names the command that takes the flags which a refusal may advise. A restored state has none of the earlier ones.
 func (j *resumeJob) review() error {
 	err := j.rolloutJob.review()
-	advisesFlag := func(f upgrade.Finding) bool { return strings.Contains(f.Hint, " --") && !strings.Contains(f.Hint, "`") }
+	advisesFlag := func(f upgrade.Finding) bool { return slices.Contains(codesWithRolloutFlag, f.Code) }
 	if j.request.Continue && slices.ContainsFunc(j.planned.Blocked(), advisesFlag) {
-		command := commandline.OfRollout(rollout.Of(j.planned.Software), j.request) + " " + quotedWords(j.s.flags.location())
-		say(j.s.errOut, "To continue with a flag that resume lacks, add it to `%s`.\n", strings.TrimSpace(command))
+		say(j.s.errOut, "To continue with a flag that resume lacks, add it to `%s`.\n", commandline.OfRollout(rollout.Of(j.planned.Software), j.request))
 	}
 	return err
 }

@@ -83,6 +83,10 @@ type app struct {
 	bmcs *bmc.Pool
 	// loaded is the first configuration that the command has read, or nil.
 	loaded atomic.Pointer[settings.File]
+	// placedOut and placedErrOut are behind out and errOut.
+	placedOut, placedErrOut placingWriter
+	// commit is nil unless the command reads a daemon's checkout in place of a clone.
+	commit atomic.Pointer[daemonCommit]
 	// completing is set if a shell asks for completions.
 	completing bool
 }
@@ -124,6 +128,8 @@ type flags struct {
 	ignoreController bool
 	// sudo means that the command line began with sudo.
 	sudo bool
+	// identity is the value of --identity, for printed commands.
+	identity string
 }
 
 // Main runs the command line of this process, and returns its exit status. The first SIGINT or SIGTERM ends the
@@ -151,10 +157,12 @@ func Run(ctx context.Context, args []string, caller Caller) int {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a := &app{
-		in: caller.In, out: shown.NewWriter(caller.Out), errOut: shown.NewWriter(caller.ErrOut), terminal: caller.Terminal,
+		in: caller.In, placedOut: placingWriter{to: caller.Out}, placedErrOut: placingWriter{to: caller.ErrOut}, terminal: caller.Terminal,
 		flags: flags{sudo: caller.Sudo}, interrupted: ctx.Done(), bmcs: new(bmc.Pool),
 		completing: slices.ContainsFunc(args, isCompletionRequest),
 	}
+	a.out = shown.NewWriter(&a.placedOut)
+	a.errOut = shown.NewWriter(&a.placedErrOut)
 	root := rootCommand(a)
 	root.SetArgs(args)
 	defer a.restoreOwners()
@@ -202,11 +210,16 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 		Version:       buildVersion(),
 		PersistentPreRunE: func(c *cobra.Command, args []string) error {
 			a.command, a.rule = c, ruleOf(pathBelow(c))
-			return cmp.Or(refuseEmptyArguments(c, args), refuseIdle(c), a.checkOutput())
+			if err := cmp.Or(refuseEmptyArguments(c, args), refuseIdle(c), a.checkOutput()); err != nil {
+				return err
+			}
+			a.resolveDaemonConfig()
+			a.placeAdvice(c)
+			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if a.flags.cluster == "" {
-				return usageError("name a command, such as `provision install --cluster NAME`: `provision --help` lists them")
+				return usageError("name a command, such as install: `provision --help` lists them")
 			}
 			return a.provision(cmd.Context())
 		},

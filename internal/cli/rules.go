@@ -21,6 +21,10 @@ type rule struct {
 	acrossClusters bool
 	// unasked means that it changes them without a question, even without --yes.
 	unasked bool
+	// reachesNodes marks a command that asks no daemon, but must use the same inventory as one.
+	reachesNodes bool
+	// rewritesInventory means that it needs the operator's clone, and never a daemon's checkout.
+	rewritesInventory bool
 }
 
 var (
@@ -68,7 +72,7 @@ var rules = map[string]rule{
 	"watch":      boardRule,
 	"events":     {selects: selectionFlags, uses: daemonFlags, formats: sharedFormats, argument: clusterOrNodes, daemons: true},
 	"history":    {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
-	"console":    {selects: selectionFlags, uses: fileFlags, formats: sharedFormats, argument: someNodes},
+	"console":    {selects: selectionFlags, uses: fileFlags, reachesNodes: true, formats: sharedFormats, argument: someNodes},
 	"hold":       {selects: selectionFlags, uses: daemonFlags, formats: sharedFormats, argument: anyNodes, daemons: true},
 	"release":    {selects: selectionFlags, uses: daemonFlags, argument: someNodes, daemons: true},
 	"dashboard":  clientRule,
@@ -93,14 +97,14 @@ var rules = map[string]rule{
 	"assets pull": fileRule,
 
 	"cluster":            {},
-	"cluster init":       {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster},
+	"cluster init":       {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, rewritesInventory: true},
 	"cluster adopt":      {selects: clusterFlag, uses: fileFlags, formats: sharedFormats, argument: aCluster},
 	"cluster backup":     {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"cluster bootstrap":  {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"cluster defrag":     {selects: clusterFlag, uses: boardFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"cluster health":     {selects: selectionFlags, uses: daemonFlags, formats: formatsWith("wide"), argument: aCluster},
-	"cluster kubeconfig": {selects: selectionFlags, uses: fileFlags, formats: sharedFormats, argument: aCluster},
-	"cluster rotate":     {selects: clusterFlag, uses: boardFlags, formats: sharedFormats, argument: aCluster},
+	"cluster kubeconfig": {selects: selectionFlags, uses: fileFlags, reachesNodes: true, formats: sharedFormats, argument: aCluster},
+	"cluster rotate":     {selects: clusterFlag, uses: boardFlags, formats: sharedFormats, argument: aCluster, rewritesInventory: true},
 	"cluster restore":    {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 
 	"config":         {},

@@ -52,6 +52,7 @@ func (a *app) warnOfMode(file string) {
 // password returns the password of a BMC. It is stored nowhere else (I9). If there is none, the error is
 // bmc.ErrNoAccount. It does not name the BMC, because no BMC was contacted and others may lack the same password.
 func (a *app) password(ctx context.Context, b inventory.BMC) (string, error) {
+	b = a.commit.Load().findPassword(b)
 	password, err := b.Password(ctx, inventory.Secrets{ReadFile: func(file string) ([]byte, error) {
 		a.warnOfMode(file)
 		return input.Password.ReadBytes(file)

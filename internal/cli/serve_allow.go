@@ -56,8 +56,6 @@ func (f *followed) password(ctx context.Context, b inventory.BMC) (string, error
 	if refused := policyOf(git).CheckReach(reach.Remedy{}, folder, []inventory.Node{{BMC: inventory.BMC{PasswordFile: b.PasswordFile}}}); len(refused) > 0 {
 		return "", fmt.Errorf("%w: the commit in use no longer has the password file %s: start the job again", bmc.ErrNoAccount, b.PasswordFile)
 	}
-	if file := reach.Allowed(git.Allow).CommittedPassword(policyOf(git).FindRepository(folder), folder, b.PasswordFile); file != "" {
-		b.PasswordFile = file
-	}
-	return f.session.password(ctx, b)
+	inUse := daemonCommit{folder: folder, git: git}
+	return f.session.password(ctx, inUse.findPassword(b))
 }

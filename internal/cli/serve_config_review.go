@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/reach"
 	"github.com/talos-provision/provision/internal/setup/checkout"
 	"github.com/talos-provision/provision/internal/setup/sops"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 )
@@ -46,7 +47,8 @@ func (d *daemonSetup) review(ctx context.Context) error {
 		say(d.errOut, "warning: %s\n", text)
 	}
 	if key, err := sops.KeyFile(); err == nil && d.needed(d.workdir).UsesSops() {
-		say(d.errOut, "The daemon needs sops and the age key. Under sudo it finds one in your ~/.config/sops/age. For the service, run:\n  sudo install -D -m 600 -o provision %s %s\n", shellWord(key), serviceKey)
+		say(d.errOut, "The daemon needs sops and an age key. Under sudo it finds %s. Give the service a key of its own in %s, so that it keeps working when you leave: see %s\n",
+			key, serviceKey, wording.ManualURL("operations.md"))
 	}
 	if len(errs) > 0 {
 		return &statusError{exitFailed, strings.Join(errs, "\n")}

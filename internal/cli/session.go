@@ -116,8 +116,14 @@ func (a *app) loadConfig() (settings.File, error) {
 	if err != nil {
 		return c, err
 	}
+	if a.rule.works("server") || a.rule.reachesNodes {
+		if own := a.findOwnInventory(&c); own != "" {
+			c.Inventory = own
+		} else {
+			a.useDaemonCommit(&c)
+		}
+	}
 	if a.rule.works("server") {
-		c.Inventory = cmp.Or(a.findOwnInventory(&c), c.Inventory)
 		a.routeToNamedDaemon(&c)
 	}
 	a.loaded.CompareAndSwap(nil, &c)

@@ -16,6 +16,9 @@ func terminalOf(stream any) *os.File {
 	if w, clean := stream.(*shown.Writer); clean {
 		stream = w.Behind()
 	}
+	if w, places := stream.(*placingWriter); places {
+		stream = w.to
+	}
 	if f, isFile := stream.(*os.File); isFile && isTerminal(f) {
 		return f
 	}

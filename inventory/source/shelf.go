@@ -154,3 +154,15 @@ func (s shelf) used(hash string) time.Time {
 	}
 	return info.ModTime()
 }
+
+// FindCheckout returns the commit that a git source with this GitOptions.Folder last used, and the folder with its files.
+func FindCheckout(folder string) (hash, tree string, err error) {
+	target, err := os.Readlink(filepath.Join(folder, currentLink))
+	if err != nil {
+		return "", "", err
+	}
+	hash = filepath.Base(target)
+	tree = shelf{folder: folder}.tree(hash)
+	_, err = os.Stat(tree)
+	return hash, tree, err
+}

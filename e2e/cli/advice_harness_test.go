@@ -1,0 +1,81 @@
+package cli_test
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/talos-provision/provision/internal/cli"
+	"github.com/talos-provision/provision/internal/testutil/userdocs"
+	"github.com/talos-provision/provision/inventory"
+)
+
+var (
+	// advisedCommand finds a command in a sentence, after "next:" and its like, or on a line of its own.
+	advisedCommand = regexp.MustCompile("`((?:sudo )?provision [a-z][^`\n]*)`|(?m)(?:[Nn]ext: |retry: |resume: |^ +)((?:sudo )?provision [a-z][^`\n]*)$")
+	unfilledName   = regexp.MustCompile(`\b(NAME|NODE|NODES|HOST|CLUSTER)\b`)
+	// missingArgument is the error for a sentence that only names a command or a flag.
+	missingArgument = regexp.MustCompile(`received 0|flag needs an argument`)
+	// soundCommands has the lines that have been parsed, because polls print them again and again.
+	soundCommands sync.Map
+)
+
+// checkAdvice fails a test whose command has printed one that provision would reject (I24). Help shows usage, not advice.
+func checkAdvice(t *testing.T, args []string, r result) {
+	t.Helper()
+	if strings.Contains(r.out, "\nUsage:\n") {
+		return
+	}
+	for _, match := range advisedCommand.FindAllStringSubmatch(r.out+r.err, -1) {
+		line, _, _ := strings.Cut(match[1]+match[2], "   # ")
+		if _, known := soundCommands.Load(line); known {
+			continue
+		}
+		if fault := findFaultIn(line); fault != "" {
+			t.Errorf("provision %s advises `%s`: %s", strings.Join(args, " "), line, fault)
+			continue
+		}
+		soundCommands.Store(line, true)
+	}
+}
+
+func findFaultIn(line string) string {
+	if unfilledName.MatchString(line) {
+		return "it has a placeholder"
+	}
+	for _, args := range userdocs.Invocations(line, "provision") {
+		named, err := cli.Parse(args)
+		isOnlyNamed := err != nil && !slices.Contains(args, "--cluster") && missingArgument.MatchString(err.Error())
+		if err != nil && !isOnlyNamed {
+			return err.Error()
+		}
+		if _, err := inventory.ParseHostlist(named.Nodes); named.Nodes != "" && err != nil {
+			return err.Error()
+		}
+	}
+	return ""
+}
+
+var configOfInlineCommand = regexp.MustCompile(" --config [^ `]+`")
+
+// withoutConfig removes the test's own --config from the commands in sentences.
+func withoutConfig(text string) string { return configOfInlineCommand.ReplaceAllString(text, "`") }
+
+func TestTheHarnessFindsBrokenAdvice(t *testing.T) {
+	t.Parallel()
+	for line, isBroken := range map[string]bool{
+		"sudo provision install --cluster prod --node 'node-[01-03]'": false,
+		"provision install --reinstall":                               false,
+		"provision resume --cluster NAME":                             true,
+		"provision resume --cluster prod --identity key.txt --nope":   true,
+		"provision stop --cluster prod --node node-01":                true,
+		"provision cluster rotate prod test":                          true,
+		"provision release 'node-[01' --cluster prod":                 true,
+	} {
+		if fault := findFaultIn(line); (fault != "") != isBroken {
+			t.Errorf("%s: got %q", line, fault)
+		}
+	}
+}
