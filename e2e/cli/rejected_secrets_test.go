@@ -234,3 +234,19 @@ func (s *markedSite) search() {
 		}
 	}
 }
+
+func TestI24ACloneWhoseBundleAllNodesRejectIsToldToPullAndNotToWipe(t *testing.T) {
+	t.Parallel()
+	newSite := func() upgradeSite {
+		return newRenderedSite(t, fleet.Config{Clusters: oneAndOne}, "v1.35.0", "# none\n")
+	}
+	s, other := newSite(), newSite()
+	put(t, s.Fleet, rotatedBundle, textOf(t, filepath.Join(folderOf(other.Fleet), rotatedBundle)))
+	for _, command := range []string{"plan", "cluster health"} {
+		r := s.provision(strings.Fields(command)...)
+		said := r.out + r.err
+		if r.status == exitDone || strings.Contains(said, "--reinstall") || strings.Contains(said, "fix its address") || !strings.Contains(said, "--from-cluster") || !strings.Contains(said, "node-[01-02]") {
+			t.Errorf("%s: status %d\n%s", command, r.status, said)
+		}
+	}
+}

@@ -70,7 +70,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 			found, err := r.drift(ctx, n)
 			r.nodes[i].drift = found.Drift
 			d := &ConfigDiff{Node: n.Name, Keys: append([]machineconfig.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
-			d.Pending, d.Hint = r.pendingOf(n, found), n.secretsHint(found)
+			d.Pending, d.Hint = r.pendingOf(n, found), r.secretsHint(n, found)
 			if diffs[i] = d; err != nil {
 				d.Unknown = err.Error()
 			}
@@ -125,10 +125,21 @@ func (m member) absence() verdict.Finding {
 	return verdict.Node{Name: m.Name, Talos: m.running(), Installed: m.installed()}.Absence(m.Cluster)
 }
 
+func (r *Cluster) allReject() bool {
+	var seen verdict.Observation
+	for _, m := range r.nodes {
+		seen.Nodes = append(seen.Nodes, verdict.Node{Talos: m.running()})
+	}
+	return seen.AllReject()
+}
+
 // secretsHint returns "" unless the node has other secrets than the inventory.
-func (m member) secretsHint(found drift.Node) string {
+func (r *Cluster) secretsHint(m member, found drift.Node) string {
 	subject := advice.Subject{Cluster: m.Cluster}
 	if f := m.absence(); f.Code == verdict.WrongCluster {
+		if r.allReject() {
+			return verdict.RotatedTalosCAHint.For(subject)
+		}
 		return verdict.Advise(f, subject)
 	}
 	if found.Rotated {

@@ -22,7 +22,11 @@ func checkPresence(p planner, m Machine, _ *PlanNode) []Finding {
 	r := m.Running
 	switch {
 	case !r.Reached:
-		return fromVerdict(m.observed().Absence(p.Cluster))
+		seen := m.observed()
+		if r.WrongPKI && p.observation().AllReject() {
+			seen.Installed = true
+		}
+		return fromVerdict(seen.Absence(p.Cluster))
 	case r.Role != ControlPlane && r.Role != Worker:
 		return []Finding{Find(CodeRoleUnknown, m.Name, "it does not report whether it is a control plane")}
 	case r.BootID == "":
