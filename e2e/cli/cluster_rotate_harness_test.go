@@ -105,7 +105,9 @@ func (s *rotationSite) launch(args ...string) (_ *os.Process, wait func() result
 		defer cancel()
 		_ = command.Wait() // its status is in ProcessState
 		s.said.WriteString(out.String() + errOut.String())
-		return result{command.ProcessState.ExitCode(), out.String(), errOut.String()}
+		r := result{command.ProcessState.ExitCode(), out.String(), errOut.String()}
+		checkAdvice(s.t, command.Args[1:], r)
+		return r
 	}
 }
 

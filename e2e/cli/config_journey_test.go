@@ -86,6 +86,7 @@ func (o *operator) run(dir string, words ...string) string {
 	}
 	if words[0] == os.Args[0] {
 		o.said.WriteString(out.String() + errOut.String())
+		checkAdvice(o.t, words[1:], result{out: out.String(), err: errOut.String()})
 	}
 	return out.String()
 }

@@ -193,6 +193,7 @@ func (j *interruptedJob) run(ending jobEnding, write int) int {
 		err = errors.Join(cmd.Process.Kill(), <-ended)
 	}
 	j.t.Logf("%s: %v\n%s", j.row.command, err, &output)
+	checkAdvice(j.t, cmd.Args[1:], result{out: output.String()})
 	j.status = cmd.ProcessState.ExitCode()
 	if write == 0 && err != nil {
 		j.t.FailNow()

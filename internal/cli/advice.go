@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"io"
 	"regexp"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/talos-provision/provision/internal/util/advice"
 )
@@ -72,9 +74,7 @@ func findIdentityFlag(c *cobra.Command) string {
 func (f flags) placeCommand(line string) string {
 	words := strings.Fields(line)
 	r := ruleOf(strings.Join(words[1:], " "))
-	needsNode := r.argument == aNode || r.argument == someNodes
-	isOnlyNamed := needsNode && !slices.Contains(words, "--cluster")
-	if isOnlyNamed || line == "provision serve" { // the daemon has settings of its own
+	if isOnlyNamed(words[1:], r) || line == "provision serve" { // the daemon has settings of its own
 		return line
 	}
 	for flag := range slices.Chunk(f.location(), 2) {
@@ -86,6 +86,16 @@ func (f flags) placeCommand(line string) string {
 		line += " " + quotedWords([]string{"--identity", f.identity})
 	}
 	return f.addSudo(line)
+}
+
+// isOnlyNamed reports whether a sentence mentions a command or one of its flags, without the values that it needs.
+func isOnlyNamed(args []string, r rule) bool {
+	if slices.Contains(args, "--cluster") {
+		return false
+	}
+	_, err := Parse(args)
+	_, lacksValue := errors.AsType[*pflag.ValueRequiredError](err)
+	return lacksValue || r.argument == aNode || r.argument == someNodes
 }
 
 // addSudo is for the commands that may open the ports of the boot services.
@@ -100,7 +110,7 @@ func (f flags) addSudo(line string) string {
 // Selection is what a command line names.
 type Selection struct{ Command, Cluster, Nodes string }
 
-// Parse checks a command line as Run does, and runs nothing. With it, tests check the commands that provision prints.
+// Parse checks a command line as Run does, and runs nothing.
 func Parse(args []string) (Selection, error) {
 	a := &app{}
 	c, rest, err := rootCommand(a).Find(args)

@@ -23,6 +23,7 @@ func TestI24APrintedCommandGetsWhatItsReaderHasNeeded(t *testing.T) {
 		"provision inventory validate":                "provision inventory validate --config 'my site.yaml'",
 		"provision cluster restore prod --lost n1":    "provision cluster restore prod --lost n1 --config 'my site.yaml' --server https://prov-1:9090 --identity key.txt",
 		"provision inventory list --config other.yml": "provision inventory list --config other.yml",
+		"provision install --reinstall":               "provision install --reinstall",
 		"provision remove":                            "provision remove",
 	} {
 		if got := reader.placeCommand(line); got != want {
@@ -42,7 +43,7 @@ func TestI9APrintedCommandRepeatsNoLogin(t *testing.T) {
 var (
 	spelledCommand = regexp.MustCompile("`(provision [a-z][^`]*)`")
 	// splicedCommand is one that gets a name by concatenation or by a format, and so is neither quoted nor checked.
-	splicedCommand = regexp.MustCompile("`provision [a-z][^`]*(%|--cluster $|--node $)")
+	splicedCommand = regexp.MustCompile("`provision [a-z][^`]*%|provision [a-z][^`]*--(cluster|node) ($|%)")
 )
 
 // Fleet tests check the advice that they happen to see. This test covers the messages that none of them prints.
@@ -86,7 +87,7 @@ func findStringLiterals(t *testing.T, folders ...string) map[string]string {
 		}
 		for node := range ast.Preorder(file) {
 			literal, isLiteral := node.(*ast.BasicLit)
-			if isLiteral && literal.Kind == token.STRING && strings.Contains(literal.Value, "`provision ") {
+			if isLiteral && literal.Kind == token.STRING && strings.Contains(literal.Value, "provision ") {
 				found[files.Position(literal.Pos()).String()], _ = strconv.Unquote(literal.Value) // the parser has accepted it
 			}
 		}

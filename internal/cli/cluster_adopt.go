@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/internal/input/secret"
 	"github.com/talos-provision/provision/internal/setup/adopt"
 	"github.com/talos-provision/provision/internal/setup/fileset"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -206,7 +207,7 @@ func printAdoption(w io.Writer, p *adopt.Plan, dryRun bool) error {
 	err := tableOf(w, []string{"NODE", "ROLE", "ADDRESS", "TALOS", "KUBERNETES", "SCHEMATIC", "BMC"}, p.Nodes, func(n adopt.Node) []string {
 		return []string{n.Name, n.Role, n.IP, n.TalosVersion, n.KubernetesVersion, orDash(health.ShortSchematic(n.SchematicID)), orDash(n.BMC)}
 	})
-	verb, next := "wrote", "Next: provision config diff --cluster "+p.Cluster
+	verb, next := "wrote", "Next: "+advice.ConfigDiff.Of(p.Cluster).String()
 	if dryRun {
 		verb, next = "would write", "Nothing was written."
 	}

@@ -160,7 +160,7 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 		verdict += ", but out of sync"
 	case report.Drifted:
 		verdict += " and out of sync"
-	case report.Status == health.Healthy:
+	case report.Healthy:
 		verdict += " and in sync"
 	}
 	for _, m := range report.Unmanaged {

@@ -72,12 +72,21 @@ func (s *session) readProbedNodes(ctx context.Context, remote *web.Client) ([]we
 func (s *session) showProbedHealth(ctx context.Context, remote *web.Client, patience time.Duration) error {
 	const pause = 3 * time.Second
 	deadline := time.Now().Add(patience)
-	report, err := s.readProbedHealth(ctx, remote)
-	s.meanwhile(func() string { return "waiting until the daemon finds the cluster healthy" }, func() {
+	var report health.Report
+	var err error
+	s.meanwhile(func() string { return "waiting for the daemon's verdict" }, func() {
+		report, err = s.readProbedHealth(ctx, remote)
 		for err == nil && report.Status != health.Healthy && time.Until(deadline) > pause {
 			if err = clock.Sleep(ctx, pause); err == nil {
 				report, err = s.readProbedHealth(ctx, remote)
 			}
+		}
+		if err != nil || report.Status != health.Healthy {
+			return
+		}
+		// The last comparison may be minutes old. It must do for a token that may only read.
+		if _, errCompare := remote.Compare(ctx, s.flags.cluster); errCompare == nil {
+			report, err = s.readProbedHealth(ctx, remote)
 		}
 	})
 	if err == nil && !s.asJSON {
@@ -95,16 +104,26 @@ func (s *session) readProbedHealth(ctx context.Context, remote *web.Client) (hea
 		return health.Report{}, err
 	}
 	verdicts, err := remote.ClusterHealths(ctx, s.flags.cluster)
+	if err != nil {
+		return health.Report{}, err
+	}
 	judged := web.ClusterHealth{Status: web.ClusterUnknown}
 	if len(verdicts) > 0 {
 		judged = verdicts[0]
 	}
-	return reportProbes(s.flags.cluster, judged, statuses), err
+	comparisons, err := remote.Comparisons(ctx)
+	var unmanaged []web.UnmanagedMember
+	for _, c := range comparisons {
+		if c.Cluster == s.flags.cluster && !s.picks() {
+			unmanaged = c.Unmanaged
+		}
+	}
+	return reportProbes(s.flags.cluster, judged, statuses, unmanaged), err
 }
 
 // reportProbes gives the daemon's verdict the form of the command's own. It covers the cluster and these nodes.
-func reportProbes(cluster string, judged web.ClusterHealth, statuses []web.NodeStatus) health.Report {
-	report := health.Report{Cluster: cluster, Status: health.Status(judged.Status), Nodes: []health.Node{}}
+func reportProbes(cluster string, judged web.ClusterHealth, statuses []web.NodeStatus, unmanaged []web.UnmanagedMember) health.Report {
+	report := health.Report{Cluster: cluster, Status: health.Status(judged.Status), Nodes: []health.Node{}, Unmanaged: unmanaged}
 	if judged.Status == web.ClusterProgressing { // a job is changing it
 		report.Status = health.Unknown
 	}
@@ -130,9 +149,9 @@ func reportProbes(cluster string, judged web.ClusterHealth, statuses []web.NodeS
 			report.Nodes = append(report.Nodes, reportProbedNode(status))
 		}
 	}
-	report.Drifted = slices.ContainsFunc(report.Nodes, func(n health.Node) bool { return len(n.Drift) > 0 })
+	report.Drifted = len(unmanaged) > 0 || slices.ContainsFunc(report.Nodes, func(n health.Node) bool { return len(n.Drift) > 0 })
 	report.Check.Passed = report.Status == health.Healthy
-	report.Healthy = report.Check.Passed && len(ailing(report.Nodes)) == 0
+	report.Healthy = report.Check.Passed && !report.Drifted && len(ailing(report.Nodes)) == 0
 	return report
 }
 
@@ -148,6 +167,9 @@ func reportProbedNode(status web.NodeStatus) health.Node {
 		n.Problems = append(n.Problems, status.Sync.Message)
 	case web.SyncUnknown:
 		n.Config = &health.ConfigDiff{Node: status.Node, Unknown: status.Sync.Message}
+		if n.Ready {
+			n.Problems = append(n.Problems, "it may be out of sync: "+status.Sync.Message)
+		}
 	default:
 	}
 	return n

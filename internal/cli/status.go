@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -301,7 +302,7 @@ func withHolds(nodes []store.Node, holds []store.Hold) []heldNode {
 func (n heldNode) text() string {
 	text, _, hasTable := strings.Cut(cmp.Or(n.Error, n.Message), "\n  ")
 	if hasTable { // it does not fit into a cell
-		text += " ... (provision describe " + n.Cluster + "/" + n.Name + ")"
+		text += " ... (" + advice.Describe.Of(n.Cluster, n.Name).Inline() + ")"
 	}
 	if n.Error != "" && n.Cause != "" {
 		text = n.Cause + ": " + text

@@ -237,6 +237,9 @@ func (j *rolloutJob) report() error {
 		j.s.tellResult(j.ended, kind.Done)
 		for _, n := range j.ended.Nodes {
 			message = strings.TrimSuffix(message, ": "+n.Error) // the result has just shown it
+			if upgrade.State(n.State) == upgrade.Held {
+				message = strings.Replace(message, n.Node+" "+n.Error, n.Node, 1)
+			}
 		}
 	}
 	return outcomeStatus(j.ended.Outcome, message, "continue the "+kind.Noun+" with `"+j.s.flags.resumeLine()+"`")

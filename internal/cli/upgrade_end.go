@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
@@ -36,7 +37,12 @@ func (s *session) tellResult(result web.UpgradeInfo, done string) {
 		say(s.out, "\n%s %s: %s\n  -> %s\n", n.Node, strings.ToLower(n.State), reason, n.Hint)
 	}
 	for _, f := range result.Findings {
-		say(s.out, "\n%s\n", lines(f))
+		isShown := slices.ContainsFunc(result.Nodes, func(n web.UpgradeNode) bool {
+			return upgrade.State(n.State) == upgrade.Held && strings.Contains(f, n.Node+": "+n.Error)
+		})
+		if !isShown {
+			say(s.out, "\n%s\n", lines(f))
+		}
 	}
 	if len(cordoned) > 0 {
 		say(s.out, "\nleft cordoned: %s\n", strings.Join(cordoned, ", "))

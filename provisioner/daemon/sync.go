@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -51,7 +52,7 @@ func (pr *prober) syncs(l *leading, g source.Generation, records []store.Node) f
 		case !answered:
 			s.Message = "it was not included in the last comparison"
 		case ran.Partial:
-			s.Message = "it was not fully compared; `provision plan` says why"
+			s.Message = "it was not fully compared; " + advice.Plan.Of(n.Cluster).Inline() + " says why"
 		case len(pending[n.ID()]) > 0:
 			s.Status, s.Message = web.SyncPending, strings.Join(pending[n.ID()], "; ")
 		default:

@@ -143,8 +143,11 @@ func (f *Failure) Advice() string { return cmp.Or(f.Hint, f.bmcHint(), hints[f.C
 
 // nodeHints replace the usual hints where the node is known.
 var nodeHints = map[Cause]advice.Hint{
-	CauseInstallDisk: advice.Format("%s; %s shows the disks", advice.Text(hints[CauseInstallDisk]), advice.Describe.OnNode()),
-	CauseHeld:        advice.Format("release it with %s", advice.Release.OnNode()),
+	CauseInstallDisk:  advice.Format("%s; %s shows the disks", advice.Text(hints[CauseInstallDisk]), advice.Describe.OnNode()),
+	CauseHeld:         advice.Format("release it with %s", advice.Release.OnNode()),
+	CauseBusy:         advice.Format("wait for it to finish, or stop it with %s", advice.Stop.OnCluster()),
+	CauseIdentity:     advice.Format("fix the serials in the inventory or the cabling, then run %s again", advice.Plan.OnCluster()),
+	CauseOverrideKept: advice.Format("clear it with %s; if it comes back, check the boot options in the BMC web UI and the BMC firmware version", advice.BootClear.OnNode()),
 }
 
 // adviceFor is Advice with the commands for a node.

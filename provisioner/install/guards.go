@@ -77,7 +77,7 @@ func (v verdict) with(s reinstall.Standing, patience time.Duration) verdict {
 }
 
 // switchOffHint is the way past a check or a hook that fails because of the node itself, or because its cluster is dead.
-const switchOffHint = "checks and hooks do not run for a node that is powered off (`provision bmc power off`)"
+const switchOffHint = "checks and hooks do not run for a node that is powered off"
 
 // guardHints has the remedy for each refusal by a guard.
 var guardHints = map[approval.Code]string{

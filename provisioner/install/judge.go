@@ -236,7 +236,7 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	if doubt := personNeeded(p); request.Automatic && doubt != "" {
 		f := held(CauseIdentity, "it is powered on, and %s: installing it needs manual approval", doubt)
-		f.Hint = fmt.Sprintf("check who owns the machine; to install it, run provision install --cluster %s --node %s", p.Cluster, p.Node)
+		f.Hint = "check who owns the machine; to install it, run " + advice.Install.Of(p.Cluster, p.Node).Inline()
 		return p.refuse(f)
 	}
 	r := m.Record
@@ -303,7 +303,7 @@ func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 		p.state = stateOnDisk(m)
 		return p.decide(ActionFollow, "is installed at "+p.host+"; "+notReady(running))
 	case ours && n.TalosVersion != "" && running.Version != n.TalosVersion:
-		return p.decide(ActionSkip, fmt.Sprintf("already installed with Talos %s, not %s: use `provision upgrade` to change the version", running.Version, n.TalosVersion))
+		return p.decide(ActionSkip, fmt.Sprintf("already installed with Talos %s, not %s: use %s to change the version", running.Version, n.TalosVersion, advice.Upgrade.Of(n.Cluster).Inline()))
 	case ours && p.Until.needsAccess():
 		p.state = p.Until.State()
 		return p.decide(ActionDone, fmt.Sprintf("already %s at %s, confirmed by its identity", p.state, p.host))

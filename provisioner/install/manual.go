@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/pxe/httpboot"
@@ -51,13 +52,13 @@ func (c *Controller) judgeManual(p PlanNode, m *observation.Machine, request Req
 		return p.refuse(f)
 	case request.Automatic && driven:
 		f := held(CauseNoBMC, "it has no BMC, and an outlet does not show whether its machine is in use")
-		f.Hint = fmt.Sprintf("run provision install --cluster %s --node %s", p.Cluster, p.Node)
+		f.Hint = "run " + advice.Install.Of(p.Cluster, p.Node).Inline()
 		return p.refuse(f)
 	case driven:
 		return c.judgeOutlet(p, m)
 	case request.Automatic:
 		f := held(CauseNoBMC, "it has no bmc.address, so it is unknown whether it is in use, and it must be powered on manually")
-		f.Hint = fmt.Sprintf("give the node a bmc.address, or run provision install --cluster %s --node %s and power it on", p.Cluster, p.Node)
+		f.Hint = "give the node a bmc.address, or run " + advice.Install.Of(p.Cluster, p.Node).Inline() + " and power it on"
 		return p.refuse(f)
 	}
 	return p.decide(ActionInstall, p.Reason+"; it has no bmc.address, so it must be powered on manually")

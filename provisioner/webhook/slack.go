@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -91,7 +92,7 @@ func (f *Finished) lines() string {
 		more += f.States[state]
 	}
 	if more > 0 {
-		lines = append(lines, fmt.Sprintf("- and %d more: provision status --cluster %s", more, slackEscapes.Replace(f.Cluster)))
+		lines = append(lines, fmt.Sprintf("- and %d more: %s", more, slackEscapes.Replace(advice.Status.Of(f.Cluster).String())))
 	}
 	return strings.Join(lines, "\n")
 }

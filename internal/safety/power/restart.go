@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -24,7 +25,7 @@ func MaySwitchOff(n inventory.Node) error {
 	}
 	return preflight.Refusal{
 		Code: preflight.CodeBMC, Text: "it has bmc.neverOff, so its BMC could not power it on again",
-		Hint: "`provision bmc power cycle` without --graceful restarts it",
+		Hint: advice.PowerCycle.Of(n.Cluster, n.Name).Inline() + " restarts it",
 	}
 }
 

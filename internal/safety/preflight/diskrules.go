@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -99,7 +100,7 @@ func systemDisk(r diskRequest) (text, hint string) {
 		return d.System || d.DevPath == r.TalosDisk() || r.RunsConfig() && d.DevPath == r.SystemDisk
 	}
 	return when(slices.ContainsFunc(pathsOf(r.Machine, r.disk.Disk), isSystem), "is the system disk"),
-		fmt.Sprintf("name another disk; to wipe this one, run provision remove %s --cluster %s", r.Node.Name, r.Node.Cluster)
+		"name another disk; to wipe this one, run " + r.formatCommand(advice.Remove)
 }
 
 func remoteDisk(r diskRequest) (text, hint string) {
@@ -113,7 +114,7 @@ func unwritableDisk(r diskRequest) (text, hint string) {
 
 func usedByConfig(r diskRequest) (text, hint string) {
 	return when(len(r.disk.Volumes) > 0, "is used by the machine config, for %s", strings.Join(r.disk.Volumes, ", ")),
-		"delete these volumes from the config, then run provision config apply --cluster " + r.Node.Cluster
+		"delete these volumes from the config, then run " + advice.ConfigApply.Of(r.Node.Cluster).Inline()
 }
 
 func mountedDisk(r diskRequest) (text, hint string) {

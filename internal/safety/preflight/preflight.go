@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // Action is what is to be done with a machine.
@@ -118,6 +119,11 @@ type request struct {
 	*observation.Machine
 	action  Action
 	consent Consent
+}
+
+// formatCommand returns a command for the request's node, as it stands in a hint.
+func (r request) formatCommand(verb advice.Verb) string {
+	return verb.Of(r.Node.Cluster, r.Node.Name).Inline()
 }
 
 func (r request) accepts(volume string) bool { return slices.Contains(r.consent.Volumes, volume) }

@@ -78,15 +78,19 @@ func held(r request) (text, hint string) {
 		if hold.Removed {
 			purpose = "only if it is to join the cluster again"
 		}
-		return hold.Text(n.Cluster, n.Name), fmt.Sprintf("%s: provision release %s --cluster %s", purpose, cmp.Or(n.Name, hold.Node), cmp.Or(n.Cluster, hold.Cluster))
+		release := advice.Release.Of(cmp.Or(n.Cluster, hold.Cluster), cmp.Or(n.Name, hold.Node))
+		return hold.Text(n.Cluster, n.Name), purpose + ": " + release.Inline()
 	}
 	return "", ""
 }
 
 // begunAsReset keeps a forgotten flag from wiping the disks that an earlier plan promised to keep (I16).
 func begunAsReset(r request) (text, hint string) {
-	return when(r.Known.Hold != nil && r.Known.Hold.ToMaintenance && !r.consent.Dead, "its removal was started with --to-maintenance, which keeps its user volumes and its power"),
-		fmt.Sprintf("add --to-maintenance; or, for another kind of removal, first run provision release %s --cluster %s", r.Node.Name, r.Node.Cluster)
+	if r.Known.Hold == nil || !r.Known.Hold.ToMaintenance || r.consent.Dead {
+		return "", ""
+	}
+	return "its removal was started with --to-maintenance, which keeps its user volumes and its power",
+		"add --to-maintenance; or, for another kind of removal, first run " + r.formatCommand(advice.Release)
 }
 
 func conflict(r request) (text, hint string) {
@@ -117,8 +121,11 @@ func runsConfig(r request) (text, hint string) {
 // runsWithoutBMC leaves a running machine to its Talos API. A person would restart it long after etcd and
 // its volumes were checked (I15).
 func runsWithoutBMC(r request) (text, hint string) {
-	return when(r.Manual() && r.RunsConfig(), "a configured Talos responds at %s, and it has no BMC that could boot it from the network", r.Host),
-		fmt.Sprintf("add its bmc.address; or wipe it with provision remove %s --cluster %s and install it again; or power it off, and then pass it to --reinstall", r.Node.Name, r.Node.Cluster)
+	if !r.Manual() || !r.RunsConfig() {
+		return "", ""
+	}
+	return fmt.Sprintf("a configured Talos responds at %s, and it has no BMC that could boot it from the network", r.Host),
+		"add its bmc.address; or wipe it with " + r.formatCommand(advice.Remove) + " and install it again; or power it off, and then pass it to --reinstall"
 }
 
 // installedBefore protects a machine that may be installing itself, or may be off with the data of a
@@ -160,8 +167,11 @@ func (r request) power() string {
 }
 
 func mayBeInUse(r request) (text, hint string) {
-	return when(r.MayBeInUse() && !r.consent.InUse && !r.consent.Begun, "%s, no Talos responds, and the state does not know what it runs: it may be in use", r.power()),
-		fmt.Sprintf("check what it runs; to install it, run provision install --cluster %s --node %s", r.Node.Cluster, r.Node.Name)
+	if !r.MayBeInUse() || r.consent.InUse || r.consent.Begun {
+		return "", ""
+	}
+	return r.power() + ", no Talos responds, and the state does not know what it runs: it may be in use",
+		"check what it runs; to install it, run " + r.formatCommand(advice.Install)
 }
 
 func anotherInstallation(r request) (text, hint string) {

@@ -16,6 +16,7 @@ type Verb string
 const (
 	BackupList  Verb = "cluster backup list"
 	BackupTake  Verb = "cluster backup take"
+	BootClear   Verb = "bmc boot clear"
 	Bootstrap   Verb = "cluster bootstrap"
 	ClusterInit Verb = "cluster init"
 	ConfigApply Verb = "config apply"

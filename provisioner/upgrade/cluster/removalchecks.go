@@ -5,6 +5,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -17,48 +18,58 @@ const (
 	CodeBMC        upgrade.Code = "bmc-silent"
 )
 
+func finishRolloutHint(s advice.Subject) string {
+	resume := advice.Resume.Of(s.Cluster)
+	return resume.Inline() + " continues it, or ends it if the inventory no longer asks for it; " + resume.With("--exclude", s.Node).Inline() + " goes on without this node"
+}
+
+func reinstallInsteadHint(s advice.Subject) string {
+	reinstall := advice.Install.Of(s.Cluster, s.Node).With("--reinstall", s.Node, "--until", "maintenance")
+	return "omit --to-maintenance, or wipe its whole system disk with " + reinstall.Inline()
+}
+
 // removalChecks are the reasons not to remove a node that lie in its cluster. The preflight has those that lie in its
 // machine. Each function returns what it found, or nothing.
 var removalChecks = []struct {
 	code   upgrade.Code
 	blocks upgrade.Scope
-	hint   string
+	hint   advice.Hint
 	found  func(r *Removal, s situation) string
 }{
-	{CodeUnfinished, upgrade.ScopeRun, "`provision resume` continues it, or ends it if the inventory no longer asks for it; with --exclude and a node's name, it goes on without that node", func(_ *Removal, s situation) string {
+	{CodeUnfinished, upgrade.ScopeRun, finishRolloutHint, func(_ *Removal, s situation) string {
 		return withPrefix("a rollout of the cluster is unfinished: ", s.unfinished)
 	}},
-	{CodeAlive, upgrade.ScopeRun, "omit --dead: a node that is alive leaves the cluster by itself", func(r *Removal, s situation) string {
+	{CodeAlive, upgrade.ScopeRun, advice.Text("omit --dead: a node that is alive leaves the cluster by itself"), func(r *Removal, s situation) string {
 		if !r.Dead || s.begun || s.System != observation.Silent || s.object == nil || !s.object.Ready {
 			return ""
 		}
 		return "the node is unreachable, but not dead: Kubernetes receives heartbeats from its kubelet, and reports it as Ready"
 	}},
-	{upgrade.CodeKubernetesAPI, upgrade.ScopeRun, "pass a --kubeconfig that reaches the Kubernetes API", func(_ *Removal, s situation) string {
+	{upgrade.CodeKubernetesAPI, upgrade.ScopeRun, advice.Text("pass a --kubeconfig that reaches the Kubernetes API"), func(_ *Removal, s situation) string {
 		return withPrefix("the Kubernetes API does not respond: ", fault.Text(s.kubernetesErr))
 	}},
-	{upgrade.CodeServesAPI, upgrade.ScopeRun, "first change the cluster endpoint to another address (cluster.controlPlane.endpoint), or pass a --kubeconfig with another address", func(r *Removal, s situation) string {
+	{upgrade.CodeServesAPI, upgrade.ScopeRun, advice.Text("first change the cluster endpoint to another address (cluster.controlPlane.endpoint), or pass a --kubeconfig with another address"), func(r *Removal, s situation) string {
 		if r.options.APIHost == "" || r.options.APIHost != s.Address() || s.object == nil {
 			return ""
 		}
 		return "provision reaches the Kubernetes API at its address, " + r.options.APIHost
 	}},
-	{codeNoMaintenance, upgrade.ScopeRun, "omit --to-maintenance, or use `provision install --reinstall`", func(_ *Removal, s situation) string {
+	{codeNoMaintenance, upgrade.ScopeRun, reinstallInsteadHint, func(_ *Removal, s situation) string {
 		return s.next.obstacle
 	}},
-	{codeStaticAddress, upgrade.ScopeRun, "use --accept-dhcp if a DHCP server responds on one of its untagged links", func(r *Removal, s situation) string {
+	{codeStaticAddress, upgrade.ScopeRun, advice.Text("use --accept-dhcp if a DHCP server responds on one of its untagged links"), func(r *Removal, s situation) string {
 		return losesAddress(s, !r.AcceptDHCP)
 	}},
-	{codeStaticAddress, upgrade.ScopeNote, "provision looks for it at this address, at its ip, and in the leases of the built-in DHCP server", func(r *Removal, s situation) string {
+	{codeStaticAddress, upgrade.ScopeNote, advice.Text("provision looks for it at this address, at its ip, and in the leases of the built-in DHCP server"), func(r *Removal, s situation) string {
 		return losesAddress(s, r.AcceptDHCP)
 	}},
-	{CodeBMC, upgrade.ScopeNote, "make sure that the machine is off afterwards; to use its BMC, restore its file first", func(r *Removal, s situation) string {
+	{CodeBMC, upgrade.ScopeNote, advice.Text("make sure that the machine is off afterwards; to use its BMC, restore its file first"), func(r *Removal, s situation) string {
 		if s.container() || r.node.File != "" {
 			return ""
 		}
 		return "it has no file in the inventory, so its BMC is not used, and bmc.neverOff does not apply"
 	}},
-	{CodeBMC, upgrade.ScopeNote, "make sure that the machine is off and stays off", func(r *Removal, s situation) string {
+	{CodeBMC, upgrade.ScopeNote, advice.Text("make sure that the machine is off and stays off"), func(r *Removal, s situation) string {
 		if s.container() || r.ToMaintenance || r.node.File == "" {
 			return ""
 		}
@@ -86,9 +97,10 @@ func (r *Removal) findings(s situation) []upgrade.Finding {
 
 // clusterFindings returns those that lie in the cluster, and not in the machine or in etcd.
 func (r *Removal) clusterFindings(s situation) (found []upgrade.Finding) {
+	subject := advice.Subject{Cluster: r.node.Cluster, Node: r.node.Name}
 	for _, check := range removalChecks {
 		if text := check.found(r, s); text != "" {
-			found = append(found, upgrade.Finding{Code: check.code, Blocks: check.blocks, Node: r.node.Name, Text: text, Hint: check.hint})
+			found = append(found, upgrade.Finding{Code: check.code, Blocks: check.blocks, Node: r.node.Name, Text: text, Hint: check.hint.For(subject)})
 		}
 	}
 	if s.drains() {

@@ -1,0 +1,28 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func TestI14ADaemonsProbesOnlyPassForAClusterThatIsKnownToBeInSync(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		sync            web.NodeSync
+		unmanaged       []web.UnmanagedMember
+		passes, drifted bool
+	}{
+		"in sync":                 {sync: web.NodeSync{Status: web.Synced}, passes: true},
+		"not compared":            {sync: web.NodeSync{Status: web.SyncUnknown}},
+		"out of sync":             {sync: web.NodeSync{Status: web.OutOfSync}, drifted: true},
+		"a member without a file": {sync: web.NodeSync{Status: web.Synced}, unmanaged: make([]web.UnmanagedMember, 1), drifted: true},
+	} {
+		node := web.NodeStatus{Node: "n1", Health: web.NodeHealth{Status: lifecycle.Healthy}, Sync: tc.sync}
+		report := reportProbes("prod", web.ClusterHealth{Status: web.ClusterHealthy}, []web.NodeStatus{node}, tc.unmanaged)
+		if report.Healthy != tc.passes || report.Drifted != tc.drifted {
+			t.Errorf("%s: got %+v", name, report)
+		}
+	}
+}
