@@ -123,7 +123,7 @@ func prepareJob(t *testing.T, row interruptedKind) *interruptedJob {
 	s, flags := row.prepare(t)
 	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
 	// An interruption can spoil a network boot, and a worker waits for the retry of its control plane only until its own timeout.
-	edit(t, s.Fleet, "provision.yaml", "bootTimeout: 2m", "bootTimeout: 40s")
+	edit(t, s.Fleet, "provision.yaml", " bootTimeout: 2m", " bootTimeout: 40s")
 	if row.kind == "config" || row.kind == kindRotation { // the next attempt waits until Talos has rolled back an interrupted try
 		edit(t, s.Fleet, "provision.yaml", "upgrade:\n", "upgrade:\n  tryTimeout: 45s\n")
 	}
