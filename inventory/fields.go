@@ -186,7 +186,7 @@ var fields = []field{
 	},
 	{
 		path: "install", kind: flag, example: "true", set: func(n *Node, v value) { n.Install = v.flag },
-		doc: "Whether the node may be installed. A run never powers a node without it, and the node boots its local disk.",
+		doc: "Whether the node may be installed. A job never powers a node without it, and the node boots its local disk.",
 	},
 	{
 		path: "installDisk", format: diskFormat, example: "/dev/nvme0n1", set: func(n *Node, v value) { n.InstallDisk = v.text },
@@ -258,7 +258,7 @@ var fields = []field{
 	},
 	{
 		path: "ntp", format: hostFormat, example: "10.20.0.1", set: func(n *Node, v value) { n.NTP = v.text },
-		doc: "NTP server of the node. Use an IP address: Talos cannot parse a hostname in ip=, so a run omits it.",
+		doc: "NTP server of the node. Use an IP address: Talos cannot parse a hostname in ip=, so a job omits it.",
 	},
 	{path: "power", kind: section, example: "{driver: apc, parameters: {outlet: 3}}", doc: "Power driver of a machine without a BMC, such as a PDU outlet."},
 	{

@@ -72,8 +72,8 @@ func assetsPull(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "pull",
 		Short: "Fetch the boot files for a cluster from the Image Factory",
-		Long: `pull fetches the files for the nodes marked install: true, so that a run finds them
-in the cache. A run does the same before it touches a machine. Files in the cache are
+		Long: `pull fetches the files for the nodes marked install: true, so that a job finds them
+in the cache. A job does the same before it touches a machine. Files in the cache are
 checked and not fetched again. An interrupted download is resumed.
 
 Exit status: 0 done; 1 a file could not be fetched; 2 usage, configuration or inventory

@@ -132,7 +132,7 @@ Exit status: 0 intact, and from this cluster (checked if a control plane respond
 			return a.verifySnapshot(cmd.Context(), keys, request)
 		},
 	}
-	c.Flags().StringVar(&request.Name, "snapshot", "", "`name` of a backup, or a snapshot file on the controller (default: the one that a restore would use)")
+	c.Flags().StringVar(&request.Name, "snapshot", "", "`name` of a backup, or a snapshot file on the daemon (default: the one that a restore would use)")
 	addSkipHashCheck(c, &request.SkipHashCheck)
 	addIdentity(c, &keyFile)
 	return c

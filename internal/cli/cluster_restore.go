@@ -50,7 +50,7 @@ safety; 130 interrupted.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.restoreEtcd(cmd.Context(), f) },
 	}
 	p := c.Flags()
-	p.StringVar(&f.Snapshot, "snapshot", "", "`name` of a backup, or a snapshot file on the controller (default: the newest backup)")
+	p.StringVar(&f.Snapshot, "snapshot", "", "`name` of a backup, or a snapshot file on the daemon (default: the newest backup)")
 	addIdentity(c, &f.identity)
 	p.StringSliceVar(&f.Lost, "lost", nil, "unreachable control planes that will not come back with their data")
 	p.BoolVar(&f.AcceptDataLoss, "accept-data-loss", false, "restore even if etcd has quorum")

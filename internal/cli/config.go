@@ -105,7 +105,7 @@ rotation. A change that breaks something in the running cluster, such as another
 endpoint, needs --allow-breaking.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
-3 refused for safety; 130 interrupted (provision resume continues the run).`,
+3 refused for safety; 130 interrupted (provision resume continues the job).`,
 		Example: `  provision config apply --cluster k8s-prod --dry-run
   provision config apply --cluster k8s-prod --canary node-04`,
 		Args: cobra.NoArgs,

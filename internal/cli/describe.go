@@ -22,7 +22,7 @@ func describeCommand(a *app) *cobra.Command {
 		Use:   "describe",
 		Short: "Show one node: its health, last job, identity, disks, NICs, and what to do",
 		Long: `describe shows what the daemon, the inventory and the state know of one node. It contacts no machine.
-Disks and NICs are those that Talos reported when a run last saw the node in
+Disks and NICs are those that Talos reported when a job last saw the node in
 maintenance. If several clusters have a node of that name, write CLUSTER/NODE. With
 -o json or -o yaml, it also prints the node's events and its last boot script.
 

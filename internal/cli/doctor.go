@@ -29,11 +29,11 @@ func doctorCommand(a *app) *cobra.Command {
 for the nodes. It checks the interface and its addresses, and which programs hold the
 boot ports. It probes the network for other DHCP servers. It checks the iPXE
 binaries, the Image Factory, the cache, the clock, and that only you can read the files
-with secrets. It checks the machine configs as a run does. It connects to every BMC of
+with secrets. It checks the machine configs as a job does. It connects to every BMC of
 the inventory, or of one cluster, and to the backup storage. It changes nothing. As root
 it can check more.
 
-Exit status: 0 ready, perhaps with warnings; 1 something would stop a run.`,
+Exit status: 0 ready, perhaps with warnings; 1 something would stop a job.`,
 		Example: `  provision doctor
   provision doctor --cluster k8s-prod -o json`,
 		Args: cobra.NoArgs,

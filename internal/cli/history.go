@@ -15,7 +15,7 @@ import (
 func historyCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "history",
-		Short: "Show the latest runs and upgrades of each cluster",
+		Short: "Show the latest jobs of each cluster",
 		Long: `history shows when installations, upgrades, reboots and removals started, who requested
 them, their outcome and their duration. COMMIT is the git commit of the inventory, with
 -dirty for uncommitted changes. A second table has the data disks that they have wiped.

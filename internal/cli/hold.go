@@ -25,7 +25,7 @@ func holdCommand(a *app) *cobra.Command {
 		Use:   "hold --reason TEXT",
 		Short: "Put a node on hold until it is released; without a node, list all holds",
 		Long: `hold keeps provision from touching a node's machine, even if the node is renamed.
-The plan shows the node as held. A run in progress stops before it touches the
+The plan shows the node as held. A job in progress stops before it touches the
 machine's power again. An upgrade skips the node. ` + "`provision bmc`" + ` changes it only
 after confirmation. The machine itself continues to run.` + exitOfState,
 		Example: `  provision hold node-02 --cluster k8s-prod --reason "the disk is being replaced"

@@ -21,7 +21,7 @@ func planCommand(a *app) *cobra.Command {
 		Use:   "plan",
 		Short: "Show a cluster's drift from its inventory and what would be done; changes nothing",
 		Long: `plan finds each node through its BMC, and checks whether a configured Talos responds at
-its address. A run does the same before it touches a machine. plan shows what the run
+its address. A job does the same before it touches a machine. plan shows what the job
 would do to each node, and why: install, resume or skip it. For running
 nodes, it shows the rollouts that they need, with their reboots and blockers.
 It powers no machine on or off, and writes nothing. With -o markdown, it prints a comment
@@ -47,15 +47,15 @@ Rollouts and missing secrets do not change the status.`,
 	}
 	c.Flags().StringVar(&commit, "commit", "", "let the daemon plan this commit, the full hash of a branch's head on its remote")
 	c.Flags().StringVar(&a.flags.until, "until", "", "plan the installation only up to this stage: maintenance, configured, installed or ready")
-	c.Flags().StringVar(&a.flags.reinstall, "reinstall", "", "plan a run with this --reinstall")
-	c.Flags().BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "plan a run with --accept-data-loss")
-	c.Flags().StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", "plan a run with this --wipe-volumes")
-	addWipeDataDisks(c.Flags(), &a.flags.wipeDataDisks, "plan a run with --wipe-data-disks and this `method`")
-	c.Flags().BoolVar(&a.flags.outsideWindow, "outside-window", false, "plan a run with --outside-window")
-	c.Flags().BoolVar(&a.flags.noDrain, "no-drain", false, "plan a run with --no-drain")
-	c.Flags().BoolVar(&a.flags.evictBarePods, "evict-bare-pods", false, "plan a run with --evict-bare-pods")
-	c.Flags().StringVar(&a.flags.kubeconfig, "kubeconfig", "", "plan a run with this --kubeconfig")
-	c.Flags().BoolVar(&a.flags.allAtOnce, "all-at-once", false, "plan a run with --all-at-once")
+	c.Flags().StringVar(&a.flags.reinstall, "reinstall", "", "plan a job with this --reinstall")
+	c.Flags().BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "plan a job with --accept-data-loss")
+	c.Flags().StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", "plan a job with this --wipe-volumes")
+	addWipeDataDisks(c.Flags(), &a.flags.wipeDataDisks, "plan a job with --wipe-data-disks and this `method`")
+	c.Flags().BoolVar(&a.flags.outsideWindow, "outside-window", false, "plan a job with --outside-window")
+	c.Flags().BoolVar(&a.flags.noDrain, "no-drain", false, "plan a job with --no-drain")
+	c.Flags().BoolVar(&a.flags.evictBarePods, "evict-bare-pods", false, "plan a job with --evict-bare-pods")
+	c.Flags().StringVar(&a.flags.kubeconfig, "kubeconfig", "", "plan a job with this --kubeconfig")
+	c.Flags().BoolVar(&a.flags.allAtOnce, "all-at-once", false, "plan a job with --all-at-once")
 	c.Flags().BoolVar(&a.flags.noExec, "no-exec", false, "refuse an inventory whose plan needs a program, such as exec:, passwordCommand or sops")
 	return c
 }

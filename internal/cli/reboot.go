@@ -21,10 +21,10 @@ func rebootCommand(a *app) *cobra.Command {
 leader last. It has the plan and the guards of an upgrade: holds, maintenance windows,
 checks, hooks, and the health of etcd and Kubernetes before and after each node.
 
-The first failure stops the run. provision resume continues it, and reboots no node twice.
+The first failure stops the job. provision resume continues it, and reboots no node twice.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
-3 refused for safety; 130 interrupted (provision resume continues the run).`,
+3 refused for safety; 130 interrupted (provision resume continues the job).`,
 		Example: `  provision reboot --cluster k8s-prod --dry-run
   provision reboot --cluster k8s-prod --node node-04 --powercycle`,
 		Args: cobra.NoArgs,

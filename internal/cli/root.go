@@ -40,7 +40,7 @@ const (
 	exitFailed      = 1   // a node failed
 	exitUsage       = 2   // usage, configuration or inventory error
 	exitRefused     = 3   // refused for safety
-	exitInterrupted = 130 // interrupted; the same command continues the run
+	exitInterrupted = 130 // interrupted; the same command continues the job
 )
 
 // exitHeading begins the last paragraph of a command's long text, which says what its exit statuses

@@ -46,7 +46,7 @@ func (a *app) runFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	a.addYes(cmd, "power cycle machines without confirmation")
 	f.StringVar(&a.flags.until, "until", "", "how far to take the nodes: maintenance, configured, installed or ready (default ready for a node with a machineConfig, otherwise maintenance)")
-	f.StringVar(&a.flags.maxFailures, "max-failures", "", "stop powering on nodes once this many nodes of the run have failed: 3 or 10% (default budgets.maxFailures)")
+	f.StringVar(&a.flags.maxFailures, "max-failures", "", "stop powering on nodes once this many nodes of the job have failed: 3 or 10% (default budgets.maxFailures)")
 	f.BoolVar(&a.flags.dryRun, "dry-run", false, "only show what would happen to each node (= provision plan)")
 	f.StringVar(&a.flags.reinstall, "reinstall", "", "nodes that may be WIPED and reinstalled even if they run a configured Talos")
 	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes, or bootstrap an empty etcd, even if the cluster's etcd data may be permanently LOST")

@@ -30,9 +30,9 @@ import (
 func serveCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "serve",
-		Short: "Run as a service: boot services, controller and admin API",
+		Short: "Run the daemon: boot services, jobs and admin API",
 		Long: `serve runs the daemon of a site. It serves booting machines, and follows the inventory in
-a directory or a git branch. It executes the runs that operators start with
+a directory or a git branch. It executes the jobs that operators start with
 provision install, on this host or with --server URL, and resumes interrupted
 runs. With serve.autoInstall, it installs a node when an inventory change marks
 it install: true.

@@ -60,12 +60,12 @@ their installers before the first node is touched. Then upgrade cordons and drai
 node, installs, reboots, and verifies the result. It checks etcd and Kubernetes before
 and after each node.
 
-The first failure stops the run. provision resume continues it, even after provision was
+The first failure stops the job. provision resume continues it, even after provision was
 killed. --continue does so with other flags: only the target is kept, and a flag that
 cannot take effect is refused.
 
 Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
-3 refused for safety; 130 interrupted (provision resume continues the run).`,
+3 refused for safety; 130 interrupted (provision resume continues the job).`,
 		Example: `  provision upgrade --cluster k8s-prod --dry-run
   provision upgrade --cluster k8s-prod --to v1.14.1 --canary node-02`,
 		Args: cobra.NoArgs,

@@ -19,8 +19,8 @@ const (
 	CauseIdentity          Cause = "identity"                      // the BMC reports a different machine than the node's file or its Talos, or one that two nodes claim. The error names the values; `ip` or `bmc.address` can be wrong too
 	CauseConfigured        Cause = "already configured"            // a Talos with a machine config responds at the node's address, or the node is unreachable and was configured earlier: power it on. After a boot from the network, this cause means that the disk contains an installation
 	CauseArguments         Cause = "kernel arguments"              // the inventory's values do not form a valid command line; `provision inventory validate` says why
-	CauseNoBMC             Cause = "no BMC"                        // the node has no `bmc.address`, and a daemon started the run automatically, or the node boots a signed image or virtual media
-	CauseNotSwitchedOn     Cause = "not switched on"               // the node has no BMC, and its machine did not request its script while the run waited
+	CauseNoBMC             Cause = "no BMC"                        // the node has no `bmc.address`, and a daemon started the job automatically, or the node boots a signed image or virtual media
+	CauseNotSwitchedOn     Cause = "not switched on"               // the node has no BMC, and its machine did not request its script while the job waited
 	CausePowerDriver       Cause = "power driver"                  // a command of the node's power driver failed, timed out or had no effect
 	CauseBMCUnreachable    Cause = "BMC unreachable"               // there is no TCP, TLS, Redfish or IPMI at the address; `provision doctor` says which. A firewall or `bmc.caFile` can be the reason, and old BMCs need `bmc.legacyTLS`
 	CauseBMCAuth           Cause = "BMC authentication"            // the BMC rejected the credentials
@@ -55,15 +55,15 @@ const (
 	CauseStaleEtcd         Cause = "stale etcd data"               // the control plane missed an etcd restore, and could cause split brain. Keep it off, and name it with `--reinstall`
 	CauseBootstrap         Cause = "bootstrap"                     // etcd was not bootstrapped, because the cluster has had one, because a control plane of the inventory did not respond, or its etcd is waiting for something, such as its NTP server; or a bootstrap step has failed
 	CauseNotReady          Cause = "never ready"                   // the node is installed, but Talos or Kubernetes does not report it as ready
-	CauseBudget            Cause = "budget"                        // the node reached the run's power cycle limit
+	CauseBudget            Cause = "budget"                        // the node reached the job's power cycle limit
 	CauseHeld              Cause = "held by a person"              // someone has put the node on hold; `provision hold` shows who and why
-	CauseTooManyFailures   Cause = "too many failures"             // the run reached `--max-failures` before this node was powered on. It was not touched
-	CauseInUse             Cause = "may be in use"                 // the machine is on, unreachable and unknown. Either the run is automatic, or the canary did not come up in maintenance mode. It was not touched
+	CauseTooManyFailures   Cause = "too many failures"             // the job reached `--max-failures` before this node was powered on. It was not touched
+	CauseInUse             Cause = "may be in use"                 // the machine is on, unreachable and unknown. Either the job is automatic, or the canary did not come up in maintenance mode. It was not touched
 	CauseVolumes           Cause = "volumes"                       // a wipe would destroy a user volume, or a new installation would reuse an old system volume. For the latter, name the node with `--reinstall`
 	CauseInstaller         Cause = "installer image"               // the node was to be reinstalled, and cannot pull its installer
 	CauseWorkloads         Cause = "workload not ready"            // the node is reinstalled and Ready, but a workload that had a Ready pod there has fewer than before
 	CauseGuard             Cause = "cluster guard"                 // a node in service was not reinstalled, because of a maintenance window, the cluster's health, a check, a hook, its drain or `maxUnavailable`
-	CauseBusy              Cause = "busy"                          // another job is working on the cluster. Only a plan has this cause, because no run starts
+	CauseBusy              Cause = "busy"                          // another job is working on the cluster. Only a plan has this cause, because no job starts
 	CauseInternal          Cause = "internal"                      // provision has a bug
 )
 

@@ -76,8 +76,8 @@ func moves() []move {
 		{Configured, "it accepts the cluster's certificate, and is installed as requested", "clear a boot override that the BMC kept", Installed},
 
 		{Installed, "every control plane is waiting for a bootstrap, and this node goes first", "bootstrap etcd", Installed},
-		{Installed, "only a CNI is missing, which an operator must install", "report it and finish the run", Installed},
-		{Installed, "Talos is running, and Kubernetes reports the node as Ready", "finish the run", Ready},
+		{Installed, "only a CNI is missing, which an operator must install", "report it and finish the job", Installed},
+		{Installed, "Talos is running, and Kubernetes reports the node as Ready", "finish the job", Ready},
 	}
 }
 
@@ -119,7 +119,7 @@ func Diagram() string {
 	}
 	b.WriteString("    note right of Pending: every state can end in Failed (why, and what to do) or Held (not safe to touch)\n")
 	for _, end := range []State{Maintenance, Configured, Installed, Ready} {
-		fmt.Fprintf(&b, "    %s --> [*]: the run's goal\n", end)
+		fmt.Fprintf(&b, "    %s --> [*]: the job's goal\n", end)
 	}
 	return b.String()
 }

@@ -34,7 +34,7 @@ type steps struct {
 func newSteps() *steps {
 	s := &steps{
 		durations: histograms("step_duration_seconds", "How long nodes were in a state, by state and by how they left it: advanced, retried, failed, held. States that a node entered before the daemon started working on it do not count.", stepBuckets, "state", "outcome"),
-		failures:  counters("node_failures_total", "Nodes that did not reach their goal in a run, by cause and outcome (failed, or held because touching them is not safe).", "outcome", "cause"),
+		failures:  counters("node_failures_total", "Nodes that did not reach their goal in a job, by cause and outcome (failed, or held because touching them is not safe).", "outcome", "cause"),
 		powerOns:  counter("power_ons_total", "Nodes that were power cycled to boot from the network."),
 		retries:   counter("node_retries_total", "Retries of a node's boot or config apply after it made no progress."),
 		rank:      map[string]int{},

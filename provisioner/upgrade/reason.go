@@ -50,7 +50,7 @@ func (f Finding) String() string {
 
 // The codes. Their comments are the text of docs/reference/rollouts.md.
 const (
-	CodeHeld             Code = "held"                       // the machine is on hold; the message says by whom, since when and why. If an unfinished rollout has started on the node, this blocks the run
+	CodeHeld             Code = "held"                       // the machine is on hold; the message says by whom, since when and why. If an unfinished rollout has started on the node, this blocks the job
 	CodeUnreachable      Code = "unreachable"                // the node does not respond, or does not accept the talosconfig
 	CodeMaintenance      Code = "in-maintenance"             // a machine without a config responds at the address, so it is not a node of the cluster
 	CodeWrongCluster     Code = "wrong-cluster"              // the node belongs to a different cluster than the talosconfig
@@ -78,7 +78,7 @@ const (
 	CodeSecureBootUnsure Code = "secure-boot-unknown"        // the node does not report whether it booted with Secure Boot
 	CodeKernelArgs       Code = "kernel-args"                // the node is upgraded with the legacy API, because the lifecycle API drops `machine.install.extraKernelArgs`
 	CodeKernelArgsDrop   Code = "kernel-args-dropped"        // `--api lifecycle` would drop `machine.install.extraKernelArgs` (siderolabs/talos#13967)
-	CodeConfigRefused    Code = "config-refused"             // the machine config of the node does not work with the target or an intermediate version. A flag that this version reserves, that conflicts with one of its own or that its etcd lacks blocks the run, and so does a document or key that it needs or does not know; the message names the patch and the replacement
+	CodeConfigRefused    Code = "config-refused"             // the machine config of the node does not work with the target or an intermediate version. A flag that this version reserves, that conflicts with one of its own or that its etcd lacks blocks the job, and so does a document or key that it needs or does not know; the message names the patch and the replacement
 	CodeEtcdImage        Code = "etcd-image"                 // `cluster.etcd.image` names an etcd that the target, an intermediate version or, in a config change, the running Talos does not start: one before 3.6 on Talos 1.14 or newer, or one after 3.6 on older versions
 	CodeEtcdDowngrade    Code = "etcd-downgrade"             // the target, an intermediate version or a config change would start an etcd that is older than the storage version of its data, and so cannot open it
 	CodeEtcdUnreachable  Code = "etcd-unreachable"           // etcd does not report its members, or a member does not report its status
@@ -102,13 +102,13 @@ const (
 	CodeCanaryUnknown    Code = "canary-unknown"             // a canary is not a node of the cluster, or would be skipped
 	CodeCanaryHeld       Code = "canary-held"                // a canary has pods that cannot be evicted
 	CodeNetBoot          Code = "network-boot"               // `--method pxe` cannot boot the node from the network, or the node would lose its data
-	CodeUnbooted         Code = "unbooted-installation"      // the node has installed a version without booting it, so an installer would delete the version that it runs. This is only a note if provision has installed the target there, or if nothing is to be installed. If an unfinished rollout has started on the node, it blocks the run
+	CodeUnbooted         Code = "unbooted-installation"      // the node has installed a version without booting it, so an installer would delete the version that it runs. This is only a note if provision has installed the target there, or if nothing is to be installed. If an unfinished rollout has started on the node, it blocks the job
 	CodeInstallUnapplied Code = "install-unapplied"          // the inventory changes a key of the machine config that only the installer reads, and the node does not have it yet
 	CodeAccessExpires    Code = "talosconfig-expires"        // the client certificate of the talosconfig expires within 30 days; the message has the command that generates a new one
 	CodeNoClientAuth     Code = "talosconfig-client-auth"    // the client certificate of the talosconfig is missing the key usage that the target or an intermediate version (1.12.4 or newer) requires; the message has the command that generates a new one
 	CodeHealth           Code = "health"                     // the Talos health check fails
-	CodeFailing          Code = "controller-failing"         // a Talos controller keeps failing on the node, or a boot task has failed. The node is not rebooted or upgraded. It is only a note for a config change without a reboot, and blocks the run if the rollout has caused it
-	CodeRetrying         Code = "controller-retrying"        // a Talos controller has failed, and has not retried with the node's current config yet. It blocks the run before a reboot of the node
+	CodeFailing          Code = "controller-failing"         // a Talos controller keeps failing on the node, or a boot task has failed. The node is not rebooted or upgraded. It is only a note for a config change without a reboot, and blocks the job if the rollout has caused it
+	CodeRetrying         Code = "controller-retrying"        // a Talos controller has failed, and has not retried with the node's current config yet. It blocks the job before a reboot of the node
 	CodeDiagnostic       Code = "diagnostic"                 // Talos reports a diagnostic on the node. A config change treats it like `controller-failing`, and it blocks every other run
 	CodeEtcdSize         Code = "etcd-size"                  // an etcd database has more than 80% of its quota; in a defragmentation, the size of each
 	CodeEtcdFull         Code = "etcd-full"                  // etcd has raised NOSPACE, and a defragmentation would not free enough
@@ -120,7 +120,7 @@ const (
 	CodeSnapshot         Code = "snapshot-failed"            // the etcd snapshot failed, or its storage is full or unreachable, so no control plane is changed
 	CodeNoSnapshot       Code = "no-snapshot"                // --no-snapshot has waived the etcd snapshot
 	CodeUnfinished       Code = "upgrade-unfinished"         // a rollout of another kind or to another target is unfinished
-	CodeBusy             Code = "busy"                       // another job of this controller is working on the cluster
+	CodeBusy             Code = "busy"                       // another job of this daemon is working on the cluster
 	CodeStillExcluded    Code = "still-excluded"             // the unfinished rollout excludes some nodes, and continuing it cannot add them
 	CodeNeedsUncordon    Code = "needs-uncordon"             // the unfinished rollout has cordoned the node, and cannot uncordon it with `--no-drain`
 

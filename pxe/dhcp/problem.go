@@ -19,7 +19,7 @@ const (
 	UnknownSubnet      ProblemKind = "unknown subnet"           // a relay forwards from a network that is not in `dhcp.subnets`. Add the network, or remove this host from the relay
 	UnsupportedArch    ProblemKind = "unsupported architecture" // firmware that cannot run Talos sent a request, such as 32-bit or RISC-V. Check whether the machine is set to 32-bit UEFI by mistake
 	LeaseFileFailed    ProblemKind = "lease file failed"        // leases cannot be written, so none is confirmed. Check the free space and permissions of the state directory
-	ServerAddressGone  ProblemKind = "server address gone"      // DHCP advertises an address that this host does not have. Assign it to the interface, or fix `network.address`. With several controllers, another host has the VIP
+	ServerAddressGone  ProblemKind = "server address gone"      // DHCP advertises an address that this host does not have. Assign it to the interface, or fix `network.address`. With several daemons, another host has the VIP
 )
 
 // Problem is something that a person should look at.

@@ -27,13 +27,13 @@ const (
 type File struct {
 	// Inventory is the inventory directory. `--inventory` and `PROVISION_INVENTORY` override it.
 	Inventory string `yaml:"inventory"`
-	// State is the directory for the state, the DHCP leases and the socket. For several controllers it is
+	// State is the directory for the state, the DHCP leases and the socket. For several daemons it is
 	// `etcd://host:2379,host:2379/prefix`, or `etcd+tls://…` with TLS. `--state` and `PROVISION_STATE` override it.
 	State string `yaml:"state"`
 	Etcd  Etcd   `yaml:"etcd"`
 	// Local is the directory for the leases, the socket and the checkouts of this host if the state is in etcd.
 	Local string `yaml:"local"`
-	// Site limits the controller to the nodes with this value of the label `site`. Empty means all nodes.
+	// Site limits the daemon to the nodes with this value of the label `site`. Empty means all nodes.
 	Site    string  `yaml:"site"`
 	Network Network `yaml:"network"`
 	DHCP    DHCP    `yaml:"dhcp"`
@@ -65,7 +65,7 @@ type Network struct {
 	// Interfaces are several interfaces, each in its own provisioning network, instead of `interface`. Machines
 	// get the address of the one in their network.
 	Interfaces []string `yaml:"interfaces"`
-	// Address is this host's address, or a VIP that several controllers share. It is needed if the interface
+	// Address is this host's address, or a VIP that several daemons share. It is needed if the interface
 	// has several addresses, and with `interfaces` if BMCs are given a URI (`bmc.boot`).
 	Address netip.Addr `yaml:"address"`
 }
@@ -107,7 +107,7 @@ func (p Power) check() error {
 
 // Budgets limit what a run does to one node.
 type Budgets struct {
-	// Attempts is the maximum number of power cycles per node in a run.
+	// Attempts is the maximum number of power cycles per node in a job.
 	Attempts int `yaml:"attempts"`
 	// MinRebootInterval is the minimum time between two power cycles of a node, across all runs.
 	MinRebootInterval time.Duration `yaml:"minRebootInterval"`
@@ -120,7 +120,7 @@ type Budgets struct {
 	InstallTimeout time.Duration `yaml:"installTimeout"`
 	// ReadyTimeout is the timeout for an installed node to become Ready.
 	ReadyTimeout time.Duration `yaml:"readyTimeout"`
-	// MaxFailures is the number of failed nodes, such as `3` or `10%`, at which a run stops powering on nodes. Empty
+	// MaxFailures is the number of failed nodes, such as `3` or `10%`, at which a job stops powering on nodes. Empty
 	// means no limit. `--max-failures` overrides it.
 	MaxFailures string `yaml:"maxFailures"`
 }

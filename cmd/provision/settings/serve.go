@@ -66,9 +66,9 @@ type Etcd struct {
 
 // Serve has the settings of `provision serve`.
 type Serve struct {
-	// AutoInstall starts a run for a node when an inventory change marks it `install: true`.
+	// AutoInstall starts a job for a node when an inventory change marks it `install: true`.
 	AutoInstall bool `yaml:"autoInstall"`
-	// InstallPoweredOn lets such a run also power cycle machines that are powered on, unreachable and unknown, starting with a canary.
+	// InstallPoweredOn lets such a job also power cycle machines that are powered on, unreachable and unknown, starting with a canary.
 	InstallPoweredOn bool `yaml:"installPoweredOn"`
 	// AutoUpgrade upgrades a cluster when its nodes run a different `talosVersion`, schematic or `kubernetesVersion` than
 	// the inventory specifies.

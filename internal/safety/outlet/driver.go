@@ -29,7 +29,7 @@ type Driver struct {
 	StatusOn string `yaml:"statusOn"`
 	// StatusOff is the same if the power is off. Empty means `off`. Any other output is an error.
 	StatusOff string `yaml:"statusOff"`
-	// NetworkBoot is an optional command that sets a one-time network boot. A run executes it before it switches the power.
+	// NetworkBoot is an optional command that sets a one-time network boot. A job executes it before it switches the power.
 	NetworkBoot []string `yaml:"networkBoot"`
 	// Env has variables that the commands get in addition to those of `provision`, such as the path of a file with a password.
 	Env map[string]string `yaml:"env"`

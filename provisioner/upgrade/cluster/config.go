@@ -42,7 +42,7 @@ type Config struct {
 	Poll time.Duration `yaml:"poll"`
 	// Grace is how long to wait for a reboot that an interrupted run may have requested, before retrying it.
 	Grace time.Duration `yaml:"grace"`
-	// LeaseDuration is how long the Lease in the cluster blocks other controllers after its holder has died or been
+	// LeaseDuration is how long the Lease in the cluster blocks other daemons after its holder has died or been
 	// partitioned.
 	LeaseDuration time.Duration `yaml:"leaseDuration"`
 	// LeaseRenew is how often the Lease is renewed.
