@@ -4,18 +4,22 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
+	"github.com/siderolabs/talos/pkg/machinery/role"
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/input/secret"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Secrets is a secrets bundle in memory, because a pipe can be read only once. Formatting it shows no
@@ -84,10 +88,26 @@ func (s *Secrets) HasAuthority(ca string) bool {
 }
 
 // RenewTalosconfig gives the context of a talosconfig that has a former CA of this bundle the one that issues, and a new certificate.
+// It also replaces an admin certificate that has expired, or soon will.
 func (s *Secrets) RenewTalosconfig(config *clientconfig.Config) (renewed bool, err error) {
-	name := s.bundle.FormerContext(config)
+	name := cmp.Or(s.bundle.FormerContext(config), s.findExpiringContext(config))
 	if name == "" {
 		return false, nil
 	}
 	return true, s.bundle.RenewContext(config.Contexts[name], time.Now())
+}
+
+// findExpiringContext returns "" if there is none. It skips other roles, because a renewal would make them admins.
+func (s *Secrets) findExpiringContext(config *clientconfig.Config) string {
+	const margin = 30 * 24 * time.Hour
+	name := talos.ChooseContext(config, base64.StdEncoding.EncodeToString(s.bundle.Certs.OS.Crt))
+	section := config.Contexts[name]
+	if section == nil || !s.HasAuthority(section.CA) {
+		return ""
+	}
+	leaf, err := x509.ParseCertificate(talos.AuthorityOf(section.Crt))
+	if err != nil || time.Until(leaf.NotAfter) > margin || !slices.Contains(leaf.Subject.Organization, string(role.Admin)) {
+		return ""
+	}
+	return name
 }

@@ -179,8 +179,8 @@ func (in *Inputs) talosconfig() *clientconfig.Config {
 	return config
 }
 
-// updateTalosconfig gives the talosconfig the addresses of the nodes if this command has changed them, and a new certificate if its
-// CA was rotated. The rest stays, because talosctl edits the file too. It returns the new content, or nil.
+// updateTalosconfig gives the talosconfig the addresses of the nodes if this command has changed them, and a new certificate if it
+// expires or its CA was rotated. The rest stays, because talosctl edits the file too. It returns the new content, or nil.
 func (in *Inputs) updateTalosconfig(to machineconfig.Cluster) ([]byte, error) {
 	config := in.talosconfig()
 	if config == nil {
