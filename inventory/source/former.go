@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/google/renameio/v2"
+
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -29,10 +31,11 @@ func (f former) save(id, folder string, names []string, schematics map[string][]
 		return err
 	}
 	defer func() { _ = root.Close() }()
-	next, err := os.OpenFile(f.file+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	next, err := renameio.NewPendingFile(f.file, renameio.WithTempDir(filepath.Dir(f.file)), renameio.WithPermissions(0o600))
 	if err != nil {
 		return err
 	}
+	defer func() { _ = next.Cleanup() }()
 	archive := zip.NewWriter(next)
 	err = archive.SetComment(id)
 	for _, name := range names {
@@ -45,10 +48,10 @@ func (f former) save(id, folder string, names []string, schematics map[string][]
 			err = put(archive, keptSchematic(name), bytes.NewReader(content))
 		}
 	}
-	if err = errors.Join(err, archive.Close(), next.Sync(), next.Close()); err != nil {
-		return errors.Join(err, os.Remove(f.file+".new"))
+	if err = errors.Join(err, archive.Close()); err != nil {
+		return err
 	}
-	return os.Rename(f.file+".new", f.file)
+	return next.CloseAtomicallyReplace()
 }
 
 func add(archive *zip.Writer, root *os.Root, name string) error {
