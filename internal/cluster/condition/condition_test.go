@@ -8,6 +8,8 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/condition"
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -95,6 +97,22 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 				f.Record.Started = &record.StartedRollout{Run: "u1", Commits: "a..b"}
 			},
 			summary{web.ConditionSuspended, []string{web.BlockerRolloutFailed}, "git revert --no-edit --no-merges a..b && git push"},
+		},
+		"a commit that the daemon cannot decrypt": {
+			func(f *condition.Facts) {
+				noKey := inventory.Finding{Severity: inventory.Error, Rule: inventory.RuleConfigSecret}
+				f.Inventory.Refused = &web.Refusal{Generation: "bbbbbbbbbbbbbbbb", Reason: "invalid", Findings: inventory.Findings{noKey}}
+			},
+			summary{web.ConditionBlocked, []string{web.BlockerRejected}, "provision reload"},
+		},
+		"a rack that is off": {
+			func(f *condition.Facts) {
+				for _, name := range []string{"n1", "n2", "n3"} {
+					f.Nodes = append(f.Nodes, web.NodeStatus{Node: name, Health: web.NodeHealth{Status: lifecycle.Down, Power: "Off"}})
+					f.Health.Findings = append(f.Health.Findings, web.HealthIssue{Node: name, Status: web.ClusterUnhealthy})
+				}
+			},
+			summary{web.ConditionDegraded, []string{web.BlockerUnhealthy}, "provision bmc power on --cluster prod --node 'n[1-3]'"},
 		},
 		"an unsigned commit": {
 			func(f *condition.Facts) {

@@ -56,11 +56,11 @@ var reasons = map[string]struct {
 	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", advice.Format("it has lost its machine config: reinstall it, or remove it with %s", advice.Remove.OnNode())},
 	reasonWrongMachine: {lifecycle.Down, "another machine responds at its address", advice.Text("check its ip and its identity in the inventory")},
 	reasonStaleEtcd:    {lifecycle.Down, "it has stale etcd data", nil}, // its remedy names the node
-	reasonStage:        {lifecycle.Degraded, "Talos is not running and ready", advice.Text("check `talosctl dashboard` on it")},
-	reasonEtcd:         {lifecycle.Degraded, "its etcd member is unhealthy", advice.Text("check `talosctl etcd status` and `talosctl logs etcd` on it")},
-	reasonAPIServer:    {lifecycle.Degraded, "its kube-apiserver is not ready", advice.Text("check `talosctl get staticpodstatus` on it")},
-	reasonNotReady:     {lifecycle.Degraded, "its Node is not Ready", advice.Text("check `kubectl describe node`, the CNI, and `talosctl logs kubelet`")},
-	reasonStaticPod:    {lifecycle.Degraded, "a static pod is not ready", advice.Text("check `talosctl get staticpodstatus` on it")},
+	reasonStage:        {lifecycle.Degraded, "Talos is not running and ready", advice.Format("check %s", advice.Talosctl("dashboard"))},
+	reasonEtcd:         {lifecycle.Degraded, "its etcd member is unhealthy", advice.Format("check %s and %s", advice.Talosctl("etcd", "status"), advice.Talosctl("logs", "etcd"))},
+	reasonAPIServer:    {lifecycle.Degraded, "its kube-apiserver is not ready", advice.Format("check %s", advice.Talosctl("get", "staticpodstatus"))},
+	reasonNotReady:     {lifecycle.Degraded, "its Node is not Ready", verdict.NotReady.Hint()},
+	reasonStaticPod:    {lifecycle.Degraded, "a static pod is not ready", advice.Format("check %s", advice.Talosctl("get", "staticpodstatus"))},
 	reasonController:   {lifecycle.Degraded, "Talos has not carried out its machine config", nil}, // the finding has the remedy
 	reasonPressure:     {lifecycle.Degraded, "it is short of resources", nil},
 	reasonNetworkPod:   {lifecycle.Degraded, "its CNI, kube-proxy or DNS pod fails", nil},
@@ -172,7 +172,7 @@ func (n *node) completeHint(h web.NodeHealth) string {
 		finish := advice.Install.Of(n.Cluster, n.Name).With("--reinstall", n.Name).String()
 		return "the unfinished reinstallation " + n.record.Run + " has told it to wipe its system disk: unless it has run since, install it with `" + finish + "`"
 	}
-	hint := cmp.Or(h.Hint, reasons[h.Reason].hint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name}))
+	hint := cmp.Or(h.Hint, reasons[h.Reason].hint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name, Host: n.vitals.Host}))
 	if isSilent && n.cluster.etcd.Leader() != "" {
 		hint += "; " + verdict.DeadHint(n.Cluster, n.Name)
 	}
