@@ -7,7 +7,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/commandline"
-	"github.com/talos-provision/provision/internal/util/dialonce"
 	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -86,7 +85,7 @@ func (o *removalOp) settleOrders(c *record.Cluster, end ending) { closeWhenDone(
 
 // PlanRemoval says what the removal of a node would do.
 func (d *Daemon) PlanRemoval(ctx context.Context, r web.RemovalRequest) (answer web.RemovalPlanAnswer, err error) {
-	op, busy, err := removalJobs.plan(dialonce.Remember(ctx), d.manual, r.Cluster, r)
+	op, busy, err := removalJobs.plan(ctx, d.manual, r.Cluster, r)
 	if err != nil {
 		return answer, err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/dialonce"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -105,6 +106,7 @@ const (
 
 // Plan verifies the snapshot and observes the control planes. It changes nothing.
 func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
+	ctx = dialonce.Remember(ctx)
 	r.planned, r.keys = false, agekeys.NewKeyring(string(r.Request.Identities))
 	if r.record, err = restore.Load(r.cluster.Registry(), r.Request.Cluster); err != nil {
 		return plan, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/util/dialonce"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -83,6 +84,7 @@ const parallel = 256
 // a serial on two boards identifies neither of them (I1). It fails only if ctx ends or the state cannot
 // be read.
 func (o *Observer) Observe(ctx context.Context, targets ...Target) ([]*Machine, error) {
+	ctx = dialonce.Remember(ctx)
 	observed := make([]*Machine, len(targets))
 	seen := make([][]sighting, len(targets))
 	err := each(ctx, targets, func(i int, t Target) (err error) {

@@ -14,8 +14,8 @@ const longWait = 2 * time.Second
 
 type contextKey struct{}
 
-// Remember returns a context in which Dial remembers silent addresses. It is not for work that waits for a node, or that
-// is about to change one (I15).
+// Remember returns a context in which Dial remembers silent addresses. It is for one plan or one observation, and never for
+// a job, which waits for nodes and must see each anew before it changes it (I15).
 func Remember(ctx context.Context) context.Context {
 	if ctx.Value(contextKey{}) != nil {
 		return ctx

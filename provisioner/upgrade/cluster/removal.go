@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/dialonce"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -105,6 +106,7 @@ func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by s
 
 // Plan looks at the node and its cluster, and changes nothing.
 func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
+	ctx = dialonce.Remember(ctx)
 	if err := r.reach(ctx); err != nil {
 		return RemovalPlan{}, err
 	}
@@ -190,6 +192,7 @@ func (s situation) container() bool { return s.Running.Container || s.Node.NodeI
 
 // look observes the machine, and asks Kubernetes about the node.
 func (r *Removal) look(ctx context.Context) (s situation, err error) {
+	ctx = dialonce.Remember(ctx) // each step observes the machine again
 	if s.Machine, err = r.live.Observe(ctx, observation.Target{Node: r.node, BMC: r.live.AskBMC, Loss: true, Trusts: func(store.Node) bool { return true }}); err != nil {
 		return s, err
 	}
