@@ -294,7 +294,7 @@ func TestI26ResumeNeverRollsOutAChangeThatWasRevertedBeforeIt(t *testing.T) {
 	}
 
 	provision(t, "reload", "--commit", s.pushPatch("machine: {kubelet: {extraConfig: {maxPod: 250}}}"), "--config", s.ConfigFile()).says(t, exitDone)
-	s.d.untilCondition("a revert", func(c web.Condition) bool { return strings.HasPrefix(c.Next, "git revert") })
+	s.d.untilCondition("a revert", func(c web.Condition) bool { return strings.Contains(c.Next, "git revert") })
 	pasteNext(t, s.Fleet, s.provision("status"))
 	s.provision("plan").says(t, exitDone)
 	s.untilReady()

@@ -27,7 +27,7 @@ func (s Survivor) Command() string {
 
 // Offer tells an operator how to keep its data.
 func (s Survivor) Offer() string {
-	return fmt.Sprintf("%s has etcd data up to Raft index %d, which no backup is known to have: save it for a restore with `%s`", s.Node.Name, s.source.RaftIndex, s.Command())
+	return fmt.Sprintf("%s has etcd data up to Raft index %d, which no backup is known to have: save it for a restore with `%s`, and add --identity with the file of your backup key, unless that is the key of sops", s.Node.Name, s.source.RaftIndex, s.Command())
 }
 
 // survivorError is part of the error of Take.

@@ -67,7 +67,8 @@ func (q *rolloutQueue) wait(r *requestedUpgrade, problem error, until time.Time)
 	isNew := r.waits != why
 	r.waits, r.backoff.until = why, until
 	q.mu.Unlock()
-	if isNew {
+	wasOvertaken := r.Automatic && errors.Is(problem, web.ErrBusy) // an operator has started a job first, probably the same
+	if isNew && !wasOvertaken {
 		q.events.announce(r.Request.Cluster, r.Run, state, "until "+until.UTC().Format("2006-01-02 15:04 MST")+" the "+kindOf(r.Request).Noun+" is waiting for "+why, nil)
 	}
 }

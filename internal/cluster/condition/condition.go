@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -153,7 +154,7 @@ func (f Facts) unknown() string {
 	case h.Status != web.ClusterHealthy:
 		i := slices.IndexFunc(h.Findings, func(f web.HealthIssue) bool { return f.Status == web.ClusterUnknown })
 		if i < 0 {
-			return "it has not been probed since its last job"
+			return cmp.Or(f.describeHeldFailures(), "it has not been probed since its last job")
 		}
 		if issue := h.Findings[i]; issue.Code == string(verdict.WrongCluster) { // no other line has the remedy
 			return describeIssue(issue) + "; " + issue.Hint
@@ -165,6 +166,20 @@ func (f Facts) unknown() string {
 		return "it is healthy, but was not fully compared: " + f.Comparison.Unknown[0]
 	}
 	return ""
+}
+
+// describeHeldFailures is for the failing nodes that are no blockers, because somebody is working on them.
+func (f Facts) describeHeldFailures() string {
+	var names []string
+	for _, n := range f.Nodes {
+		if n.Health.Held && n.Health.Status.Failing() {
+			names = append(names, n.Node)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return wording.FoldNames(names) + ": not healthy, and on hold"
 }
 
 func describeIssue(f web.HealthIssue) string { return cmp.Or(prefixed(f.Node, f.Text), f.Code) }

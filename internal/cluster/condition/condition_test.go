@@ -87,7 +87,7 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 				failed(f)
 				f.Inventory.Refused = &web.Refusal{Generation: "bbbbbbbbbbbbbbbb", Reason: "invalid"}
 			},
-			summary{web.ConditionBlocked, []string{web.BlockerRejected, web.BlockerRolloutFailed, web.BlockerCordoned}, "git revert --no-edit --no-merges aaaaaaaaaaaa..bbbbbbbbbbbb && git push"},
+			summary{web.ConditionBlocked, []string{web.BlockerRejected, web.BlockerRolloutFailed, web.BlockerCordoned}, "git pull --rebase && git revert --no-edit --no-merges aaaaaaaaaaaa..bbbbbbbbbbbb && git push"},
 		},
 		"a failed manifest step": {
 			func(f *condition.Facts) {
@@ -96,7 +96,7 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 				f.Rollout.Nodes[0] = web.UpgradeNode{Node: "n1", State: "Failed", Message: "manifests not applied"}
 				f.Record.Started = &record.StartedRollout{Run: "u1", Commits: "a..b"}
 			},
-			summary{web.ConditionSuspended, []string{web.BlockerRolloutFailed}, "git revert --no-edit --no-merges a..b && git push"},
+			summary{web.ConditionSuspended, []string{web.BlockerRolloutFailed}, "git pull --rebase && git revert --no-edit --no-merges a..b && git push"},
 		},
 		"a commit that the daemon cannot decrypt": {
 			func(f *condition.Facts) {
@@ -112,7 +112,7 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 					f.Health.Findings = append(f.Health.Findings, web.HealthIssue{Node: name, Status: web.ClusterUnhealthy})
 				}
 			},
-			summary{web.ConditionDegraded, []string{web.BlockerUnhealthy}, "provision bmc power on --cluster prod --node 'n[1-3]'"},
+			summary{web.ConditionUnhealthy, []string{web.BlockerUnhealthy}, "provision bmc power on --cluster prod --node 'n[1-3]'"},
 		},
 		"an unsigned commit": {
 			func(f *condition.Facts) {

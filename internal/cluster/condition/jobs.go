@@ -98,8 +98,9 @@ func (f Facts) findBadCommits(n web.UpgradeNode) string {
 	return started.Commits
 }
 
+// revertCommand pulls first, because the commits may be a colleague's.
 func revertCommand(commits string) string {
-	return "git revert --no-edit --no-merges " + commits + " && git push"
+	return "git pull --rebase && git revert --no-edit --no-merges " + commits + " && git push"
 }
 
 // withdrawalHint offers a commit as the other way out, if one would end the suspension of a cause.

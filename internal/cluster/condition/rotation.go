@@ -22,7 +22,7 @@ func unfinishedRotation(f Facts) []web.Blocker {
 		b.Message = "a rotation of its secrets has finished " + pass.Describe() + ", and waits for the next"
 	}
 	if f.Inventory.Commit != nil {
-		b.Hint = "if the command is waiting or has finished, commit and push the secrets bundle; otherwise run it in an up-to-date clone"
+		b.Hint = "if the command is waiting or has finished, commit and push the secrets bundle; otherwise run it in an up-to-date clone, with the key of that bundle"
 	}
 	b.Hint = joinHints(b.Hint, f.offerRevert())
 	return []web.Blocker{b}

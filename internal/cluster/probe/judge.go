@@ -173,6 +173,9 @@ func (n *node) completeHint(h web.NodeHealth) string {
 		return "the unfinished reinstallation " + n.record.Run + " has told it to wipe its system disk: unless it has run since, install it with `" + finish + "`"
 	}
 	hint := cmp.Or(h.Hint, reasons[h.Reason].hint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name, Host: n.vitals.Host}))
+	if isSilent && n.known.Hold != nil && h.Hint == "" {
+		hint = "it is on hold, so somebody may be working on it"
+	}
 	if isSilent && n.cluster.etcd.Leader() != "" {
 		hint += "; " + verdict.DeadHint(n.Cluster, n.Name)
 	}

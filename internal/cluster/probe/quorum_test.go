@@ -31,7 +31,7 @@ func TestTheHintOfAControlPlaneFollowsTheStateOfEtcd(t *testing.T) {
 		}
 		hints("at first", "", "", "", "")
 		s.change(1, func(v *talos.Vitals) { v.Etcd.State, v.Member.Leader = "Preparing", 0 })
-		hints("with a quorum", "", reasons[reasonEtcd].hint.For(n2), "", "")
+		hints("with a quorum", "", reasons[reasonEtcd].hint.For(advice.Subject{Host: s.nodes[1].IP}), "", "")
 		s.kill(2)
 		s.change(0, func(v *talos.Vitals) { v.Member.Leader = 0 })
 		hints("without a quorum", hintNoQuorum, hintNoQuorum, silent, worker)

@@ -58,8 +58,12 @@ func (e Etcd) Findings(controlPlanes []string, maxLag uint64) []Finding {
 func memberFindings(controlPlanes []string, etcd Etcd) []Finding {
 	var found []Finding
 	if len(etcd.Members) != len(controlPlanes) {
-		found = append(found, find(EtcdMembers, "", "etcd has %d members (%s), but the cluster has %d control planes (%s)",
-			len(etcd.Members), strings.Join(hostnames(etcd.Members), ", "), len(controlPlanes), strings.Join(controlPlanes, ", ")))
+		f := find(EtcdMembers, "", "etcd has %d members (%s), but the cluster has %d control planes (%s)",
+			len(etcd.Members), strings.Join(hostnames(etcd.Members), ", "), len(controlPlanes), strings.Join(controlPlanes, ", "))
+		if len(etcd.Members) < len(controlPlanes) {
+			f.Hint = "every control plane must be a member: wait for one that is joining, and repair or reinstall the others"
+		}
+		found = append(found, f)
 	}
 	for _, m := range etcd.Members {
 		if m.Learner {
