@@ -52,6 +52,10 @@ func TestI26ACommandWithTheDaemonsSettingsUsesItsCommitAndItsPassword(t *testing
 	if head := clitest.RunGit(t, origin.dir, "rev-parse", "--short=12", "HEAD"); !strings.Contains(r.err, head) {
 		t.Errorf("the commit %s is not named: %s", head, r.err)
 	}
+	if r := home.apart(nil, "inventory", "list", "--config", settings); r.status != exitDone || strings.Contains(r.out, "node-03") {
+		t.Errorf("the deleted node is listed: %+v", r)
+	}
+	unpulled.apart(nil, "bmc", "power", "status", "--cluster", "demo", "--config", settings).says(t, exitDone, "node-03", "git pull")
 }
 
 func TestI26ALaptopWithOnlyTheTokenGetsHealthAndPowerAndCanPasteFromTheDashboard(t *testing.T) {
@@ -90,4 +94,19 @@ func TestI26ALaptopWithOnlyTheTokenGetsHealthAndPowerAndCanPasteFromTheDashboard
 	}
 	laptop.apart(nil, "cluster", "health", "prod", "--node", "node-01").says(t, exitDone)
 	laptop.apart(nil, "status", "--config", "/etc/provision/mistyped.yaml").says(t, exitUsage)
+
+	backup := filepath.Join(folderOf(s.Fleet), "state.backup")
+	host := bootedSite{t, folderOf(s.Fleet)}
+	for _, typed := range []string{"state check", "state backup state.backup", "status", "bmc power on --node node-02 --yes"} {
+		r := laptop.apart(nil, strings.Fields(typed)...)
+		_, advised, found := strings.Cut(r.out+r.err, "on prov-1: provision ")
+		if !found {
+			t.Fatalf("%s names no command for the daemon's host: %+v", typed, r)
+		}
+		line, _, _ := strings.Cut(advised, "\n")
+		host.apart(nil, strings.Fields(strings.Replace(line, onHost, s.ConfigFile(), 1))...).says(t, exitDone)
+	}
+	if !s.machine("node-02").Powered() || textOf(t, backup) == "" {
+		t.Error("the advised commands have had no effect")
+	}
 }

@@ -71,6 +71,8 @@ func TestTheManualLeadsFromAnEmptyFolderToAClusterManagedFromGit(t *testing.T) {
 			awaitNodes(t, f, want)
 		}
 		l.Type("until provision cluster health k8s-prod; do sleep 2; done", commandTime, newUser)
+		// The daemon runs as root, and has checked out this commit since its start.
+		l.Type("cd ~ && provision config diff --cluster k8s-prod --config ~/daemon/daemon.yaml", commandTime, newUser)
 		for _, m := range f.Oracle().Machines {
 			if m.PowerOns != 1 {
 				t.Errorf("%s was powered on %d times, want once", m.Name, m.PowerOns)

@@ -65,13 +65,17 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	if err := r.Run(ctx, o); err != nil {
 		return err
 	}
-	if lacking := passwords.findCommonLack(); lacking != nil && c.asksDaemon(job) {
+	lacking := passwords.findCommonLack()
+	if lacking != nil && c.asksDaemon(job) {
 		if err := c.askDaemonForPower(ctx, s, lacking); !errors.Is(err, lacking) {
 			return err
 		}
 	}
 	if err := show(r); err != nil {
 		return err
+	}
+	if remedy := c.adviseDaemonHost(&s.config); lacking != nil && remedy != "" && len(c.given.addresses) == 0 {
+		say(c.errOut, "Without the BMC password, %s\n", remedy)
 	}
 	return r.status(ctx)
 }

@@ -163,9 +163,7 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 	case report.Healthy:
 		verdict += " and in sync"
 	}
-	for _, m := range report.Unmanaged {
-		say(a.out, "%s\n  -> %s\n", m.Text(), m.Remedy())
-	}
+	a.printUnmanaged(report.Unmanaged)
 	printFindings(a.out, report, a.flags.output == "wide")
 	var diffs []health.ConfigDiff
 	for _, n := range report.Nodes {
@@ -186,10 +184,25 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 	return tell(a.out, "%s %s (nodes with problems: %d of %d)\n", subject, verdict, len(ailing(report.Nodes)), len(report.Nodes))
 }
 
+// printUnmanaged advises no removal in a stale clone, where the members are probably a colleague's new nodes.
+func (a *app) printUnmanaged(members []health.UnmanagedMember) {
+	var names []string
+	for _, m := range members {
+		if a.cloneIsStale.Load() {
+			names = append(names, m.Name)
+			continue
+		}
+		say(a.out, "%s\n%s%s\n", m.Text(), hintPrefix, m.Remedy())
+	}
+	if len(names) > 0 {
+		say(a.out, "%s: in the cluster, but not in your clone\n%srun `git pull`\n", foldNames(names), hintPrefix)
+	}
+}
+
 // printFindings prints what the list of nodes lacks: the findings about the whole cluster, the warnings, each remedy once,
 // and how close the cluster is to its limits.
 func printFindings(w io.Writer, report health.Report, wide bool) {
-	var hints []string
+	var remedies []trouble
 	for _, f := range report.Findings {
 		switch {
 		case f.Status == health.Healthy:
@@ -197,18 +210,17 @@ func printFindings(w io.Writer, report health.Report, wide bool) {
 		case f.Node == "":
 			say(w, "%s\n", f.Text)
 		}
-		const most = 6
-		if f.Hint != "" && !slices.Contains(hints, f.Hint) && len(hints) < most {
-			hints = append(hints, f.Hint)
+		if f.Hint != "" {
+			remedies = append(remedies, trouble{nodes: []string{f.Node}, hint: f.Hint})
 		}
 	}
 	for _, n := range report.Nodes {
-		if n.Config != nil && n.Config.Hint != "" && !slices.Contains(hints, n.Config.Hint) {
-			hints = append(hints, n.Config.Hint)
+		if n.Config != nil && n.Config.Hint != "" {
+			remedies = append(remedies, trouble{nodes: []string{n.Node}, hint: n.Config.Hint})
 		}
 	}
-	for _, hint := range hints {
-		say(w, "hint: %s\n", hint)
+	for _, remedy := range gather(remedies) {
+		say(w, "hint: %s\n", remedy.hint)
 	}
 	if len(report.Etcd) > 0 {
 		largest := slices.MaxFunc(report.Etcd, func(a, b health.Database) int { return cmp.Compare(a.Size, b.Size) })
@@ -228,9 +240,12 @@ func ailing(nodes []health.Node) []health.Node {
 func printNodeHealth(w io.Writer, nodes []health.Node, wide bool) error {
 	if !wide {
 		rows := make([][]string, 0, len(nodes))
-		problemsOf := func(n health.Node) string { return strings.Join(n.Problems, "; ") }
-		for _, g := range grouped(ailing(nodes), problemsOf, func(n health.Node) string { return n.Node }) {
-			rows = append(rows, []string{foldNames(g.names) + ":", g.key})
+		var all []trouble
+		for _, n := range ailing(nodes) {
+			all = append(all, trouble{nodes: []string{n.Node}, reason: strings.Join(n.Problems, "; ")})
+		}
+		for _, t := range gather(all) {
+			rows = append(rows, []string{foldNames(t.nodes) + ":", t.reason})
 		}
 		return bareTable(w, rows)
 	}

@@ -17,9 +17,10 @@ import (
 func (s *session) conditions(ctx context.Context, d client, cluster string) ([]web.Condition, error) {
 	all, err := d.Conditions(ctx, cluster)
 	for i := range all {
+		elsewhere := s.describePowerOnAtDaemon(all[i])
 		all[i] = all[i].Via(s.flags.location()...)
 		if !s.asJSON {
-			all[i].Next = s.flags.addSudo(all[i].Next)
+			all[i].Next = s.flags.addSudo(all[i].Next) + elsewhere
 		}
 	}
 	// Without a daemon, nothing is probed. A line that only says so would be on every screen.
@@ -49,12 +50,16 @@ func conditionList(c web.Condition) risk {
 		if len(b.Nodes) > 1 && (b.Code == web.BlockerUnhealthy || b.Code == web.BlockerRolloutFailed) { // it describes the first one
 			text += " (likewise " + foldNames(b.Nodes[1:]) + ")"
 		}
-		if list.lines = append(list.lines, text); b.Hint != "" {
+		list.lines = append(list.lines, text)
+		if b.Code == web.BlockerSettings && c.Next != "" { // its command is long
+			b.Hint = strings.Replace(b.Hint, "`"+c.Next+"`", "the next command on the daemon's host", 1)
+		}
+		if b.Hint != "" {
 			list.lines = append(list.lines, hintPrefix+b.Hint)
 		}
 	}
 	if c.Next != "" {
-		list.lines = append(list.lines, "next: "+c.Next)
+		list.lines = append(list.lines, strings.Split("next: "+c.Next, "\n")...)
 	}
 	return list
 }
@@ -91,6 +96,10 @@ func withoutHintsOf(all []web.Condition, nodes []heldNode) []heldNode {
 			for i, n := range nodes {
 				if b.Code == web.BlockerRolloutFailed && n.Cluster == c.Cluster && slices.Contains(b.Nodes, n.Name) {
 					nodes[i].Hint = ""
+				}
+				isListed := b.Code == web.BlockerUnhealthy && n.Cluster == c.Cluster && slices.Contains(b.Nodes, n.Name)
+				if isListed && withoutOwn(n.Health.Hint, n.Name) == withoutOwn(b.Hint, b.Nodes[0]) {
+					nodes[i].Health.Hint = ""
 				}
 			}
 		}

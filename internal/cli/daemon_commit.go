@@ -54,10 +54,14 @@ func (a *app) checkDaemonCommit() error {
 	case commit.err != nil:
 		return fmt.Errorf("%w: %w; run this command with sudo, or in an up-to-date clone", errCommitUnreadable, commit.err)
 	}
+	a.tellDaemonCommit(commit)
+	return nil
+}
+
+func (a *app) tellDaemonCommit(commit *daemonCommit) {
 	if _, told := a.warned.LoadOrStore(commit.hash, true); !told {
 		say(a.errOut, "inventory: the daemon's, commit %.12s\n", commit.hash)
 	}
-	return nil
 }
 
 // findPassword points a BMC at the password file of the commit, if that has one.

@@ -1,11 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
@@ -39,11 +38,16 @@ func (a *app) lacksKeys(err error) bool {
 func (s *session) withProbes(ctx context.Context, cause error, ask func(*web.Client) error) error {
 	remote, err := s.findDaemon(ctx, &s.config)
 	if err != nil || remote == nil {
+		if d, found := findDaemonElsewhere(&s.config); found {
+			say(s.errOut, "The daemon on %s can answer without your having the keys. %s\n", d.Host, s.remedyForManaged(d.Contact()))
+		}
 		return cause
 	}
 	defer remote.Close()
 	s.rule.daemons = true // its inventory has the names
-	say(s.errOut, "This is the result of the daemon's latest probes, because this host cannot ask by itself: %v\n", cause)
+	s.cloneIsStale.Store(false)
+	s.log.Info("asking the daemon", "cause", cause)
+	say(s.errOut, "This host lacks the keys, so it asks the daemon for its latest probes.\n")
 	return webStatus(ask(remote))
 }
 
@@ -85,8 +89,9 @@ func (s *session) showProbedHealth(ctx context.Context, remote *web.Client, pati
 			return
 		}
 		// The last comparison may be minutes old. It must do for a token that may only read.
-		if _, errCompare := remote.Compare(ctx, s.flags.cluster); errCompare == nil {
+		if fresh, errCompare := remote.Compare(ctx, s.flags.cluster); errCompare == nil {
 			report, err = s.readProbedHealth(ctx, remote)
+			markSilentNodes(&report, fresh)
 		}
 	})
 	if err == nil && !s.asJSON {
@@ -155,6 +160,21 @@ func reportProbes(cluster string, judged web.ClusterHealth, statuses []web.NodeS
 	return report
 }
 
+// markSilentNodes overrules the probes of the nodes that a newer comparison could not reach (I14).
+func markSilentNodes(report *health.Report, fresh web.Comparison) {
+	for i, n := range report.Nodes {
+		hasAnswered := slices.ContainsFunc(fresh.Running, func(r web.RunningNode) bool { return r.Node == n.Node })
+		if hasAnswered || !n.Ready || len(fresh.Unknown) == 0 {
+			continue
+		}
+		report.Nodes[i].Problems = []string{"it was healthy at its last probe, but the daemon got no response just now"}
+		report.Healthy = false
+		if report.Status == health.Healthy {
+			report.Status = health.Unknown
+		}
+	}
+}
+
 func reportProbedNode(status web.NodeStatus) health.Node {
 	h := status.Health
 	n := health.Node{Node: status.Node, Host: h.Address, Role: h.Role, Version: h.TalosVersion, Ready: h.Status == lifecycle.Healthy}
@@ -191,7 +211,11 @@ func (s *session) readProbedPower(ctx context.Context, remote *web.Client) (*bmc
 		h := statuses[i].Health
 		if h.Power == "" {
 			m.Result.Outcome = outofband.Failed
-			m.Result.Error = fmt.Sprintf("the daemon has not read its power state (%s): run this command on a host that has the BMC password", strings.ToLower(string(h.Status)))
+			m.Result.Error = "the daemon has not read its power state"
+			if h.Held {
+				m.Result.Error += ", because it is on hold"
+			}
+			m.Result.Error += "; " + cmp.Or(s.adviseDaemonHost(&s.config), "run this on a host that has the BMC password")
 			continue
 		}
 		m.Result.Outcome = outofband.Done

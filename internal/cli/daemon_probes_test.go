@@ -3,6 +3,7 @@ package cli
 import (
 	"testing"
 
+	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -24,5 +25,14 @@ func TestI14ADaemonsProbesOnlyPassForAClusterThatIsKnownToBeInSync(t *testing.T)
 		if report.Healthy != tc.passes || report.Drifted != tc.drifted {
 			t.Errorf("%s: got %+v", name, report)
 		}
+	}
+}
+
+func TestI14ANodeThatFellSilentSinceItsProbeIsNotCalledHealthy(t *testing.T) {
+	t.Parallel()
+	report := health.Report{Status: health.Healthy, Healthy: true, Nodes: []health.Node{{Node: "n1", Ready: true}, {Node: "n2", Ready: true}}}
+	markSilentNodes(&report, web.Comparison{Running: []web.RunningNode{{Node: "n1"}}, Unknown: []string{"n2"}})
+	if silent := ailing(report.Nodes); report.Healthy || report.Status != health.Unknown || len(silent) != 1 || silent[0].Node != "n2" {
+		t.Errorf("got %+v", report)
 	}
 }

@@ -23,6 +23,10 @@ func heard[T any](a *app, work func() T) (result T, err error) {
 
 // readInventory reads the whole inventory, and returns what is wrong in it.
 func (a *app) readInventory(c settings.File) (*inventory.Tree, inventory.Findings, error) {
+	if err := a.checkDaemonCommit(); err != nil {
+		return nil, nil, err
+	}
+	a.warnOfStaleClone(&c)
 	type read struct {
 		tree     *inventory.Tree
 		findings inventory.Findings

@@ -32,9 +32,6 @@ See ` + wording.ManualURL("inventory.md"),
 // loadInventory reads the whole inventory and prints what is wrong in it. It returns an error if a file has errors,
 // because then the values of every node may be wrong. It does not print findings of the expected rules.
 func (a *app) loadInventory(c settings.File, expected ...inventory.Rule) (*inventory.Tree, error) {
-	if err := a.checkDaemonCommit(); err != nil {
-		return nil, err
-	}
 	tree, findings, err := a.readInventory(c)
 	if err != nil {
 		return nil, err

@@ -52,6 +52,10 @@ func (r inventoryRead) public() string {
 
 // tellFolder says that the command reads the local inventory.
 func (s *session) tellFolder() inventoryRead {
+	if commit := s.commit.Load(); commit != nil && commit.err == nil {
+		s.tellDaemonCommit(commit)
+		return inventoryRead{Source: rootForReports(commit.folder), Commit: commit.hash}
+	}
 	read := inventoryRead{Source: rootForReports(s.config.Inventory), Commit: checkout.Head(s.config.Inventory)}
 	say(s.errOut, "inventory: %s\n", read)
 	return read

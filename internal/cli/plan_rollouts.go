@@ -60,7 +60,7 @@ func (s *session) compare(ctx context.Context, d client, p install.Plan) (wholeP
 		c.Unknown = []string{err.Error()}
 	}
 	whole.Uncompared = append(whole.Uncompared, c.Unknown...)
-	if !s.picks() { // no selection can name them
+	if !s.picks() && !s.cloneIsStale.Load() { // no selection can name them, and a pull may bring their files
 		whole.Unmanaged = c.Unmanaged
 	}
 	selected := func(name string) bool {

@@ -87,6 +87,8 @@ type app struct {
 	placedOut, placedErrOut placingWriter
 	// commit is nil unless the command reads a daemon's checkout in place of a clone.
 	commit atomic.Pointer[daemonCommit]
+	// cloneIsStale means that the operator's files lack a commit that the daemon has.
+	cloneIsStale atomic.Bool
 	// completing is set if a shell asks for completions.
 	completing bool
 }

@@ -21,8 +21,8 @@ type rule struct {
 	acrossClusters bool
 	// unasked means that it changes them without a question, even without --yes.
 	unasked bool
-	// reachesNodes marks a command that asks no daemon, but must use the same inventory as one.
-	reachesNodes bool
+	// readsDaemonCommit marks a command that asks no daemon, but must use the same inventory as one.
+	readsDaemonCommit bool
 	// rewritesInventory means that it needs the operator's clone, and never a daemon's checkout.
 	rewritesInventory bool
 }
@@ -48,7 +48,7 @@ func formatsWith(more ...string) []string { return append([]string{"table", "jso
 // These rules hold for several commands.
 var (
 	boardRule      = rule{selects: selectionFlags, uses: boardFlags, formats: sharedFormats, argument: clusterOrNodes, daemons: true}
-	fileRule       = rule{selects: selectionFlags, uses: fileFlags, formats: sharedFormats, argument: clusterOrNodes}
+	fileRule       = rule{selects: selectionFlags, uses: fileFlags, formats: sharedFormats, argument: clusterOrNodes, readsDaemonCommit: true}
 	clientRule     = rule{uses: clientFlags, formats: sharedFormats}
 	unaskedBMCRule = rule{selects: selectionFlags, uses: daemonFlags, formats: sharedFormats, argument: clusterOrNodes, acrossClusters: true, unasked: true}
 )
@@ -57,7 +57,7 @@ var (
 var rules = map[string]rule{
 	"":           boardRule, // the older spelling of install
 	"init":       {selects: clusterFlag, uses: hostFlags, argument: aCluster},
-	"doctor":     {selects: selectionFlags, uses: hostFlags, formats: sharedFormats, argument: clusterOrNodes},
+	"doctor":     {selects: selectionFlags, uses: hostFlags, formats: sharedFormats, argument: clusterOrNodes, readsDaemonCommit: true},
 	"plan":       {selects: selectionFlags, uses: daemonFlags, formats: formatsWith("markdown"), argument: clusterOrNodes, daemons: true},
 	"install":    boardRule,
 	"upgrade":    {selects: selectionFlags, uses: boardFlags, formats: formatsWith("markdown"), argument: clusterOrNodes, daemons: true},
@@ -72,7 +72,7 @@ var rules = map[string]rule{
 	"watch":      boardRule,
 	"events":     {selects: selectionFlags, uses: daemonFlags, formats: sharedFormats, argument: clusterOrNodes, daemons: true},
 	"history":    {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
-	"console":    {selects: selectionFlags, uses: fileFlags, reachesNodes: true, formats: sharedFormats, argument: someNodes},
+	"console":    {selects: selectionFlags, uses: fileFlags, readsDaemonCommit: true, formats: sharedFormats, argument: someNodes},
 	"hold":       {selects: selectionFlags, uses: daemonFlags, formats: sharedFormats, argument: anyNodes, daemons: true},
 	"release":    {selects: selectionFlags, uses: daemonFlags, argument: someNodes, daemons: true},
 	"dashboard":  clientRule,
@@ -85,14 +85,14 @@ var rules = map[string]rule{
 	"demo":       {},
 
 	"inventory":          {},
-	"inventory validate": {uses: fileFlags, formats: formatsWith("sarif", "github", "gitlab")},
+	"inventory validate": {uses: fileFlags, formats: formatsWith("sarif", "github", "gitlab"), readsDaemonCommit: true},
 	"inventory list":     fileRule,
-	"inventory show":     {selects: selectionFlags, uses: fileFlags, formats: sharedFormats, argument: aNode},
-	"inventory render":   {selects: selectionFlags, uses: fileFlags, argument: clusterOrNodes},
-	"inventory discover": {selects: clusterFlag, uses: fileFlags, formats: sharedFormats, argument: aCluster},
+	"inventory show":     {selects: selectionFlags, uses: fileFlags, formats: sharedFormats, argument: aNode, readsDaemonCommit: true},
+	"inventory render":   {selects: selectionFlags, uses: fileFlags, argument: clusterOrNodes, readsDaemonCommit: true},
+	"inventory discover": {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, rewritesInventory: true},
 	"inventory import":   {selects: clusterFlag, uses: fileFlags, formats: sharedFormats},
 
-	"assets":      {uses: fileFlags, formats: sharedFormats},
+	"assets":      {uses: fileFlags, formats: sharedFormats, readsDaemonCommit: true},
 	"assets list": fileRule,
 	"assets pull": fileRule,
 
@@ -103,7 +103,7 @@ var rules = map[string]rule{
 	"cluster bootstrap":  {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"cluster defrag":     {selects: clusterFlag, uses: boardFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"cluster health":     {selects: selectionFlags, uses: daemonFlags, formats: formatsWith("wide"), argument: aCluster},
-	"cluster kubeconfig": {selects: selectionFlags, uses: fileFlags, reachesNodes: true, formats: sharedFormats, argument: aCluster},
+	"cluster kubeconfig": {selects: selectionFlags, uses: fileFlags, readsDaemonCommit: true, formats: sharedFormats, argument: aCluster},
 	"cluster rotate":     {selects: clusterFlag, uses: boardFlags, formats: sharedFormats, argument: aCluster, rewritesInventory: true},
 	"cluster restore":    {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 

@@ -86,7 +86,7 @@ func (a *app) backup(ctx context.Context, file string) error {
 	}
 	bytes, err := writeBackup(ctx, c, file)
 	if err != nil {
-		return &statusError{exitFailed, err.Error()}
+		return &statusError{exitFailed, a.explainNoState(&c, err, filepath.Base(file)).Error()}
 	}
 	if asJSON {
 		return a.printJSON(map[string]any{"file": file, "bytes": bytes})
@@ -274,7 +274,7 @@ func (a *app) check(ctx context.Context) error {
 	}
 	report, err := checkState(ctx, c)
 	if err != nil {
-		return &statusError{exitFailed, err.Error()}
+		return &statusError{exitFailed, a.explainNoState(&c, err).Error()}
 	}
 	if asJSON {
 		err = a.printJSON(report)

@@ -65,6 +65,9 @@ var ownFacts = regexp.MustCompile(`https?://[^\s,;"']*[^\s,;"':.]|\b\d{1,3}(\.\d
 
 // withoutOwn returns the text without what only the named node has.
 func withoutOwn(text, name string) string {
+	if name == "" { // it is about the whole cluster
+		return text
+	}
 	named := regexp.MustCompile(`\b` + regexp.QuoteMeta(path.Base(name)) + `\b`) // the name may be CLUSTER/NODE
 	return ownFacts.ReplaceAllLiteralString(named.ReplaceAllLiteralString(text, "NODE"), "…")
 }

@@ -51,6 +51,9 @@ func (s *session) chooseInventory(ctx context.Context, remote *web.Client, n nee
 	if s.flags.dryRun && difference.previewsLocally && !s.flags.ignoreController {
 		read = s.tellFolder()
 		say(s.errOut, "warning: %s %s, so this host makes the preview, with its own keys\n", folder, difference.text)
+		if difference.remedy != "" {
+			say(s.errOut, "%sfor the daemon's plan, which needs no keys here: %s\n", hintPrefix, difference.remedy)
+		}
 		return read, nil
 	}
 	read = inventoryRead{Source: info.Source, Daemon: true}

@@ -14,6 +14,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/util/owner"
 )
 
 // shelf is the folder with the checked-out generations:
@@ -120,6 +121,8 @@ func (s shelf) use(hash string) error {
 	if err := os.Chtimes(filepath.Join(s.generation(hash), metaFile), now, now); err != nil {
 		return err
 	}
+	// Commands read this checkout without sudo. One that may not says so, which is better than rejecting the commit.
+	_ = owner.Restore(s.generations(), hash)
 	if err := renameio.Symlink(filepath.Join("generations", hash), filepath.Join(s.folder, currentLink)); err != nil {
 		return err
 	}
