@@ -29,8 +29,11 @@ func unfinishedRotation(f Facts) []web.Blocker {
 }
 
 // offerRevert says how to give up a rotation, or returns "" in its last pass, when nodes may have dropped the old secrets.
+// The bundle enters that pass before the state does.
 func (f Facts) offerRevert() string {
-	if rotation.Pass(f.Rotation.Pass) == rotation.Drop {
+	pass := rotation.Pass(f.Rotation.Pass)
+	mayHaveMovedOn := pass == rotation.Use && f.Rotation.Done
+	if pass == rotation.Drop || mayHaveMovedOn {
 		return ""
 	}
 	return "to take the rotation back, run " + advice.Rotate.Of(f.Cluster).With("--revert").Inline()
