@@ -27,7 +27,7 @@ func (s Survivor) Command() string {
 
 // Offer tells an operator how to keep its data.
 func (s Survivor) Offer() string {
-	return fmt.Sprintf("%s has etcd data up to Raft index %d, which no backup is known to have: save it for a restore with `%s`, and add --identity with the file of your backup key, unless that is the key of sops", s.Node.Name, s.source.RaftIndex, s.Command())
+	return fmt.Sprintf("%s has etcd data up to Raft index %d, which no backup is known to have: save it for a restore with `%s`", s.Node.Name, s.source.RaftIndex, s.Command())
 }
 
 // survivorError is part of the error of Take.
@@ -95,7 +95,7 @@ func (e Etcd) TakeWithoutQuorum(ctx context.Context) (Saved, error) {
 	if saved, err = e.Repository.Save(ctx, source, func(w io.Writer) error { return survivor.write(ctx, n.IP, w) }); err != nil {
 		return Saved{}, fmt.Errorf("save the etcd data of %s: %w", n.Name, err)
 	}
-	saved.Warnings = append(saved.Warnings, fmt.Sprintf("%s has no quorum; if the other members are lost for good, restore its data with `%s`",
+	saved.Warnings = append(saved.Warnings, fmt.Sprintf("%s has no quorum; if the other members are lost for good, restore its data with `%s`, and add --identity with the file of your backup key, unless that is the key of sops",
 		n.Name, advice.Restore.Of(n.Cluster).With("--snapshot", saved.Name).String()))
 	return e.recordCluster(saved), nil
 }

@@ -74,7 +74,7 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	if err := show(r); err != nil {
 		return err
 	}
-	if remedy := c.adviseDaemonHost(&s.config); lacking != nil && remedy != "" && len(c.given.addresses) == 0 {
+	if remedy := c.adviseDaemonHost(&s.config); lacking != nil && remedy != "" && !c.asksDaemon(job) && len(c.given.addresses) == 0 {
 		say(c.errOut, "Without the BMC password, %s\n", remedy)
 	}
 	return r.status(ctx)

@@ -7,12 +7,13 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/cluster/controllers"
+	"github.com/talos-provision/provision/internal/input/secret"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// This file sends an operator to the daemon's host for what its API does not offer: the BMC passwords, and the files of the state.
+// This file sends an operator to the daemon's host for what its API does not offer: keys, BMC passwords, and the files of the state.
 
 // findDaemonElsewhere returns the only daemon that the inventory names, if another host runs it.
 func findDaemonElsewhere(c *settings.File) (_ controllers.Daemon, found bool) {
@@ -40,6 +41,18 @@ func (a *app) adviseDaemonHost(c *settings.File, args ...string) string {
 	}
 	words := a.commandWithout("config", "server", "token-file")
 	return formatForHost(d, quotedWords(append(words, args...)))
+}
+
+// adviseOnMissingKey follows the error of a command that can read the daemon's checkout. One that edits the clone needs the key here.
+func (a *app) adviseOnMissingKey(err error) {
+	c := a.loaded.Load()
+	if c == nil || !errors.Is(err, secret.ErrUnavailable) || a.rule.rewritesInventory || a.rule.daemons {
+		return
+	}
+	worksThere := a.rule.works("server") || a.rule.readsDaemonCommit
+	if remedy := a.adviseDaemonHost(c); remedy != "" && worksThere {
+		say(a.errOut, "Without the key, %s\n", remedy)
+	}
 }
 
 // explainNoState replaces the advice to create a state, if a daemon has it.

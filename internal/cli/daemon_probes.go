@@ -201,6 +201,9 @@ func (s *session) readProbedPower(ctx context.Context, remote *web.Client) (*bmc
 	if err != nil {
 		return nil, err
 	}
+	if i := slices.IndexFunc(statuses, func(n web.NodeStatus) bool { return !n.Health.Checked.IsZero() }); i >= 0 {
+		say(s.errOut, "They are %s old.\n", age(statuses[i].Health.Checked, time.Now()))
+	}
 	targets := make([]outofband.Target, len(statuses))
 	for i, status := range statuses {
 		n := nodes[status.Cluster+"/"+status.Node]

@@ -79,6 +79,9 @@ func (a *app) doctor(ctx context.Context) error {
 		return err
 	}
 	if report.Result == doctor.Fail {
+		if remedy := a.adviseDaemonHost(&s.config); remedy != "" {
+			say(a.errOut, "These checks are about this host, which does not run the daemon. Before you change any setting, %s\n", remedy)
+		}
 		return &statusError{status: exitFailed}
 	}
 	return nil

@@ -186,6 +186,7 @@ func (a *app) exitStatus(err error) int {
 	if status.message != "" {
 		say(a.errOut, "provision: %s\n", lines(status.message))
 	}
+	a.adviseOnMissingKey(err)
 	return status.status
 }
 

@@ -87,6 +87,11 @@ func (s *session) install(ctx context.Context, request web.RunRequest) error {
 		if f.compares || f.dryRun {
 			ctx = dialonce.Remember(ctx)
 		}
+		if f.compares && !d.own() {
+			early := startComparison(ctx, d.daemonAPI, request.Cluster)
+			defer early.cancel()
+			d.daemonAPI = early
+		}
 		answer, err := s.plan(ctx, d, request)
 		switch {
 		case err != nil:

@@ -174,7 +174,7 @@ func (n *node) completeHint(h web.NodeHealth) string {
 	}
 	hint := cmp.Or(h.Hint, reasons[h.Reason].hint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name, Host: n.vitals.Host}))
 	if isSilent && n.known.Hold != nil && h.Hint == "" {
-		hint = "it is on hold, so somebody may be working on it"
+		return "it is on hold, so somebody may be working on it; when they are done, run " + advice.Release.Of(n.Cluster, n.Name).Inline()
 	}
 	if isSilent && n.cluster.etcd.Leader() != "" {
 		hint += "; " + verdict.DeadHint(n.Cluster, n.Name)
