@@ -96,11 +96,14 @@ var (
 	diskInVolume  = regexp.MustCompile(`\bdisk\.`)
 	// commonDevices mean the same on every machine. Any other device may be a disk (I14).
 	commonDevices = regexp.MustCompile(`/dev/(watchdog\d*|null|zero|u?random|std(in|out|err)|shm|kmsg)\b`)
+	// encodedData, such as a certificate, has short words by chance.
+	encodedData = regexp.MustCompile(`[A-Za-z0-9+/]{64,}`)
 )
 
 func (v vote) namesHardware() bool {
 	e := v.edits[0]
 	text := commonDevices.ReplaceAllString(v.signature, "")
+	text = encodedData.ReplaceAllString(text, "")
 	return !v.network && (within(diskPlaces, e.place) || diskInVolume.MatchString(text)) || hardwareWords.MatchString(text)
 }
 
