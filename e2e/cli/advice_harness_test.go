@@ -29,6 +29,9 @@ func checkAdvice(t *testing.T, args []string, r result) {
 	if strings.Contains(r.out, "\nUsage:\n") {
 		return
 	}
+	if slices.Contains(args, "markdown") { // its reader sees no escapes
+		r.out = strings.ReplaceAll(r.out, `\`, "")
+	}
 	config := ""
 	if i := slices.Index(args, "--config"); i >= 0 && i+1 < len(args) {
 		config = args[i+1]

@@ -104,7 +104,11 @@ func TestI26ALaptopWithOnlyTheTokenGetsHealthAndPowerAndCanPasteFromTheDashboard
 			t.Fatalf("%s names no command for the daemon's host: %+v", typed, r)
 		}
 		line, _, _ := strings.Cut(advised, "\n")
-		host.apart(nil, strings.Fields(strings.Replace(line, onHost, s.ConfigFile(), 1))...).says(t, exitDone)
+		line = strings.Replace(line, onHost, s.ConfigFile(), 1)
+		if strings.HasPrefix(line, "bmc ") {
+			line += " --yes"
+		}
+		host.apart(nil, strings.Fields(line)...).says(t, exitDone)
 	}
 	if !s.machine("node-02").Powered() || textOf(t, backup) == "" {
 		t.Error("the advised commands have had no effect")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"regexp"
@@ -26,9 +27,14 @@ var dataCommands = []string{"cluster kubeconfig", "config render", "inventory re
 type placingWriter struct {
 	to    io.Writer
 	place atomic.Pointer[func(string) string]
+	// advisedTalosctl means that a command of talosctl has been written.
+	advisedTalosctl atomic.Bool
 }
 
 func (w *placingWriter) Write(text []byte) (int, error) {
+	if bytes.Contains(text, []byte("`talosctl ")) {
+		w.advisedTalosctl.Store(true)
+	}
 	place := w.place.Load()
 	if place == nil {
 		return w.to.Write(text)

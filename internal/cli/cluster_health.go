@@ -237,15 +237,24 @@ func ailing(nodes []health.Node) []health.Node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n health.Node) bool { return len(n.Problems) == 0 })
 }
 
+// describeProblemsWithoutAddress gives all nodes that fail alike the same text, although errors of the network name each.
+func describeProblemsWithoutAddress(n health.Node) string {
+	text := strings.Join(n.Problems, "; ")
+	if n.Host == "" {
+		return text
+	}
+	return strings.ReplaceAll(text, n.Host+":", "ADDRESS:")
+}
+
 func printNodeHealth(w io.Writer, nodes []health.Node, wide bool) error {
 	if !wide {
 		rows := make([][]string, 0, len(nodes))
-		var all []trouble
-		for _, n := range ailing(nodes) {
-			all = append(all, trouble{nodes: []string{n.Node}, reason: strings.Join(n.Problems, "; ")})
-		}
-		for _, t := range gather(all) {
-			rows = append(rows, []string{foldNames(t.nodes) + ":", t.reason})
+		for _, g := range grouped(ailing(nodes), describeProblemsWithoutAddress, func(n health.Node) string { return n.Node }) {
+			if len(g.names) == 1 {
+				i := slices.IndexFunc(nodes, func(n health.Node) bool { return n.Node == g.names[0] })
+				g.key = strings.Join(nodes[i].Problems, "; ")
+			}
+			rows = append(rows, []string{foldNames(g.names) + ":", g.key})
 		}
 		return bareTable(w, rows)
 	}

@@ -168,6 +168,7 @@ func Run(ctx context.Context, args []string, caller Caller) int {
 	root := rootCommand(a)
 	root.SetArgs(args)
 	defer a.restoreOwners()
+	defer a.adviseTalosconfig()
 	return a.exitStatus(root.ExecuteContext(ctx))
 }
 

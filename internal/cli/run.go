@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"path/filepath"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -177,24 +175,9 @@ func (s *session) conclude(ended web.RunInfo) error {
 		summary.Done, summary.Failed, summary.Held, summary.Unfinished, summary.Skipped = r.Done, r.Failed, r.Held, r.Unfinished, r.Skipped
 	}
 	if !s.asJSON {
-		s.tellTalosconfig(ended.Cluster, summary.Failed)
 		outcome{summary, s.flags, ended.Finished.Sub(ended.Started), ended.Error != ""}.print(s.out)
 	}
 	return runStatus(ended)
-}
-
-// tellTalosconfig precedes the failures whose advice has a command of talosctl, which a new user has not set up.
-func (s *session) tellTalosconfig(cluster string, failed []store.Node) {
-	needsTalosctl := slices.ContainsFunc(failed, func(n store.Node) bool {
-		return install.Cause(n.Cause) == install.CauseNotReady || install.Cause(n.Cause) == install.CauseEtcd
-	})
-	if !needsTalosctl || s.tree == nil {
-		return
-	}
-	files := append(s.talosconfigsOf(cluster), filepath.Join(s.configFolderOf(cluster), "talosconfig"))
-	if exists(files[0]) {
-		say(s.out, "\nFor the talosctl commands below, first run: export %s\n", quotedWords([]string{"TALOSCONFIG=" + rootForReports(files[0])}))
-	}
 }
 
 // runStatus returns an error with the exit status of a run.

@@ -51,7 +51,11 @@ func beginTrial(ctx context.Context, n *node) (transition, error) {
 	if err != nil {
 		return transition{}, err
 	}
-	t, err := apply(Verifying, "checking that it stays healthy at "+cmp.Or(n.record.NewHost, n.record.Host)+until(n.record.Tried.Add(length)))(ctx, n)
+	checking := "checking that it stays healthy at " + cmp.Or(n.record.NewHost, n.record.Host)
+	if n.awaitsDiagnostics() {
+		checking += "; that takes minutes, because its kubelet cannot be probed, and Talos has to run its diagnostics"
+	}
+	t, err := apply(Verifying, checking+until(n.record.Tried.Add(length)))(ctx, n)
 	if t.State == Verifying {
 		t.Change = func(r *Record) { r.TryEnds = time.Now().UTC().Add(length) }
 	}

@@ -188,7 +188,7 @@ func (e *effects) findingsOf(keysOfNode map[string][]machineconfig.Pending, pref
 	}
 	found := make([]upgrade.Finding, 0, len(nodes))
 	for _, key := range slices.Sorted(maps.Keys(nodes)) {
-		found = append(found, upgrade.Find(upgrade.CodePending, "", "%s: %s%s", shorten(nodes[key]), prefix, key))
+		found = append(found, upgrade.Find(upgrade.CodePending, "", "%s: %s%s", shorten(nodes[key]), prefix, key).About(e.cluster, ""))
 	}
 	return found
 }
