@@ -112,6 +112,9 @@ func (a *API) tell(ctx context.Context, b Budget, healthy int32) error {
 	if budget.Status.CurrentHealthy == healthy && budget.Status.DisruptionsAllowed == allowed {
 		return nil
 	}
+	if a.isEvicting(ctx, b.Namespace, budget.Status.DisruptedPods) {
+		return nil
+	}
 	// The pods were counted before this version was read. Pods that were evicted since then must
 	// not be counted twice.
 	if running, err := a.Running(ctx, Workload{Namespace: b.Namespace, Name: b.Name}); err != nil || sum(running) != healthy {
@@ -124,6 +127,18 @@ func (a *API) tell(ctx context.Context, b Budget, healthy int32) error {
 		return err
 	}
 	return nil
+}
+
+// isEvicting reports whether the API server has granted an eviction, and has not deleted its pod yet. The disruption controller
+// does not count such a pod for two minutes (countHealthyPods in pkg/controller/disruption/disruption.go of Kubernetes).
+func (a *API) isEvicting(ctx context.Context, namespace string, disrupted map[string]metav1.Time) bool {
+	for name, granted := range disrupted {
+		pod, err := a.Client.CoreV1().Pods(namespace).Get(ctx, name, metav1.GetOptions{})
+		if err == nil && pod.DeletionTimestamp == nil && time.Since(granted.Time) < 2*time.Minute {
+			return true
+		}
+	}
+	return false
 }
 
 func sum(running map[string]int) (total int32) {
