@@ -43,7 +43,7 @@ func TestEachSkippedNodeGetsItsOwnReason(t *testing.T) {
 	skipped := map[string]PlanNode{
 		"install is not true": c.judge(t.Context(), inventory.Node{}, nil, Request{}, ""),
 		`"west"`:              c.judge(t.Context(), inventory.Node{Install: true, Labels: map[string]string{SiteLabel: "west"}}, nil, Request{}, ""),
-		"`provision upgrade`": judgeConfigured(PlanNode{Until: UntilMaintenance, node: inventory.Node{Install: true, TalosVersion: "v1.14.2"}}, outdated),
+		"upgrade --cluster b": judgeConfigured(PlanNode{Until: UntilMaintenance, node: inventory.Node{Cluster: "b", Install: true, TalosVersion: "v1.14.2"}}, outdated),
 		"run r1":              judgeConfigured(PlanNode{}, &observation.Machine{Record: store.Node{Run: "r1", State: string(Maintenance)}}),
 	}
 	for own, p := range skipped {
