@@ -97,7 +97,7 @@ func TestI26ALaptopWithOnlyTheTokenGetsHealthAndPowerAndCanPasteFromTheDashboard
 
 	backup := filepath.Join(folderOf(s.Fleet), "state.backup")
 	host := bootedSite{t, folderOf(s.Fleet)}
-	for _, typed := range []string{"state check", "state backup state.backup", "status", "bmc power on --node node-02 --yes"} {
+	for _, typed := range []string{"config render node-01", "state check", "state backup state.backup", "status", "bmc power on --node node-02 --yes"} {
 		r := laptop.apart(nil, strings.Fields(typed)...)
 		_, advised, found := strings.Cut(r.out+r.err, "on prov-1: provision ")
 		if !found {

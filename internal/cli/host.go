@@ -86,7 +86,7 @@ func (s *session) assetCache(nodes []inventory.Node, count *metrics.Set) (*asset
 // found.
 func configured[T any](value T, err error) (T, error) {
 	if err != nil {
-		err = usageError("%v", err)
+		err = causedError{&statusError{exitUsage, err.Error()}, err}
 	}
 	return value, err
 }
