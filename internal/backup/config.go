@@ -2,9 +2,9 @@ package backup
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"time"
+
+	"github.com/talos-provision/provision/internal/util/setting"
 )
 
 // Config is the section backup of provision.yaml.
@@ -30,15 +30,15 @@ func (c *Config) Enabled() bool { return len(c.Recipients) > 0 }
 func (c *Config) Check() error {
 	switch {
 	case c.Interval != 0 && c.Interval < time.Second:
-		return fmt.Errorf("backup.interval is %v: use a duration such as 6h, or 0s to disable the schedule", c.Interval)
+		return setting.Errorf("backup.interval", " is %v: use a duration such as 6h, or 0s to disable the schedule", c.Interval)
 	case !c.Enabled() && (c.Folder != "" || c.S3.configured()):
-		return errors.New("backup has no recipients: add the public key that `age-keygen` prints, as recipients: [age1…]")
+		return setting.Errorf("backup", " has no recipients: add the public key that `age-keygen` prints, as recipients: [age1…]")
 	case !c.Enabled():
 		return nil
 	case c.Keep < 1:
-		return fmt.Errorf("backup.keep is %d: it must be at least 1", c.Keep)
+		return setting.Errorf("backup.keep", " is %d: it must be at least 1", c.Keep)
 	case c.Folder != "" && c.S3.configured():
-		return errors.New("backup.folder cannot be used together with backup.s3: remove one of them")
+		return setting.Errorf("backup.folder", " cannot be used together with backup.s3: remove one of them")
 	}
 	_, err := parseRecipients(c.Recipients)
 	return cmp.Or(err, c.S3.check())

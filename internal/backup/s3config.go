@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"io/fs"
 	"net/url"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/util/setting"
 )
 
 // S3 describes a bucket.
@@ -44,16 +44,16 @@ func (c S3) check() error {
 		return nil
 	}
 	if c.Endpoint == "" || c.Bucket == "" {
-		return errors.New("backup.s3 needs endpoint and bucket")
+		return setting.Errorf("backup.s3", " needs endpoint and bucket")
 	}
 	if _, err := c.url(); err != nil {
 		return err
 	}
 	if err := s3utils.CheckValidBucketName(c.Bucket); err != nil {
-		return fmt.Errorf("backup.s3.bucket is %q: %w; a path in it belongs in backup.s3.prefix", c.Bucket, err)
+		return setting.Errorf("backup.s3.bucket", " is %q: %w; a path in it belongs in backup.s3.prefix", c.Bucket, err)
 	}
 	if (c.AccessKeyID == "") != (c.SecretKeyFile == "") {
-		return errors.New("backup.s3 needs both accessKeyID and secretKeyFile, or neither for the AWS environment variables")
+		return setting.Errorf("backup.s3", " needs both accessKeyID and secretKeyFile, or neither for the AWS environment variables")
 	}
 	return nil
 }
@@ -62,7 +62,7 @@ func (c S3) check() error {
 func (c S3) url() (*url.URL, error) {
 	u, err := url.Parse(strings.TrimSuffix(c.Endpoint, "/"))
 	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || u.User != nil || u.Path+u.RawQuery+u.Fragment != "" {
-		return nil, errors.New("backup.s3.endpoint must be https://HOST[:PORT] or http://HOST[:PORT], without credentials or a path")
+		return nil, setting.Errorf("backup.s3.endpoint", " must be https://HOST[:PORT] or http://HOST[:PORT], without credentials or a path")
 	}
 	return u, nil
 }

@@ -43,6 +43,7 @@ func TestMistakesInTheConfigurationAreToldByFileAndLine(t *testing.T) {
 		"twice":           {"state: a\nstate: b\n", []string{"provision.yaml:2: mapping key"}},
 		"bad range":       {"dhcp:\n  subnets:\n  - {cidr: 10.0.0.0/24, range: 10.0.0.9}\n", []string{"provision.yaml", "10.0.0.9", "10.20.0.100-10.20.0.199"}},
 		"bad duration":    {"power:\n  window: soon\n", []string{"provision.yaml:2:11", "soon"}},
+		"nested key":      {"powerDrivers:\n- {name: a, on: [b], off: [c]}\n", []string{"provision.yaml:2:27: powerDrivers[0].off"}},
 		"unknown mode":    {"dhcp: {mode: relay}\n", []string{`provision.yaml:1:14: dhcp.mode is "relay"`, "server, proxy or off"}},
 		"half a machine":  {"power: {parallel: 0.5}\n", []string{`provision.yaml:1:19: power.parallel is "0.5"`, "whole number"}},
 		"a tab":           {"network:\n\tinterface: eno1\n", []string{"provision.yaml:2: ", "indent with spaces, not tabs"}},

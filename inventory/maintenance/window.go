@@ -3,6 +3,8 @@ package maintenance
 import (
 	"fmt"
 	"time"
+
+	"github.com/talos-provision/provision/internal/util/setting"
 )
 
 // Window is a recurring time in which upgrades may begin with a node.
@@ -57,11 +59,12 @@ func (w Window) next(now time.Time) time.Time {
 // were read.
 func (all Windows) Check() error {
 	for i, w := range all {
+		key := fmt.Sprintf("windows[%d]", i)
 		switch {
 		case w.Cron.schedule == nil:
-			return fmt.Errorf("windows[%d] has no cron: write when it opens, such as cron: \"0 22 * * 1-5\"", i)
+			return setting.Errorf(key, " has no cron: write when it opens, such as cron: \"0 22 * * 1-5\"")
 		case w.Duration.length == 0:
-			return fmt.Errorf("windows[%d] has no duration: write how long it stays open, such as duration: 4h", i)
+			return setting.Errorf(key, " has no duration: write how long it stays open, such as duration: 4h")
 		}
 	}
 	return nil

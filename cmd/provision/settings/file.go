@@ -3,12 +3,12 @@ package settings
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"os"
 	"time"
 
 	"github.com/talos-provision/provision/internal/safety/outlet"
+	"github.com/talos-provision/provision/internal/util/setting"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -96,11 +96,11 @@ func (p Power) Limits() install.Power {
 func (p Power) check() error {
 	switch {
 	case p.Parallel < 1:
-		return fmt.Errorf("power.parallel is %d: must be at least 1", p.Parallel)
+		return setting.Errorf("power.parallel", " is %d: must be at least 1", p.Parallel)
 	case p.PerChassis < 0 || p.PerRack < 0:
-		return fmt.Errorf("power.perChassis is %d and power.perRack %d: use a number of nodes, or 0 for no limit", p.PerChassis, p.PerRack)
+		return setting.Errorf("power.perChassis", " is %d and power.perRack %d: use a number of nodes, or 0 for no limit", p.PerChassis, p.PerRack)
 	case p.Window < 0 || p.Jitter < 0:
-		return fmt.Errorf("power.window is %s and power.jitter %s: a duration cannot be negative", p.Window, p.Jitter)
+		return setting.Errorf("power.window", " is %s and power.jitter %s: a duration cannot be negative", p.Window, p.Jitter)
 	}
 	return nil
 }
@@ -218,10 +218,10 @@ func (c *File) check() error {
 		return err
 	}
 	if _, err := lifecycle.ParseShare(c.Budgets.MaxFailures); err != nil {
-		return fmt.Errorf("budgets.maxFailures: %w", err)
+		return setting.Errorf("budgets.maxFailures", ": %w", err)
 	}
 	if c.Budgets.RebootsPerDay < 1 {
-		return fmt.Errorf("budgets.rebootsPerDay: %d is less than 1; `provision suspend` blocks all automatic work", c.Budgets.RebootsPerDay)
+		return setting.Errorf("budgets.rebootsPerDay", ": %d is less than 1; `provision suspend` blocks all automatic work", c.Budgets.RebootsPerDay)
 	}
 	if err := c.Admin.check(); err != nil {
 		return err

@@ -1,11 +1,10 @@
 package settings
 
 import (
-	"errors"
-	"fmt"
 	"net/http"
 
 	"github.com/talos-provision/provision/internal/util/owner"
+	"github.com/talos-provision/provision/internal/util/setting"
 	"github.com/talos-provision/provision/pxe/assets"
 )
 
@@ -24,7 +23,7 @@ type HTTP struct {
 
 func (c HTTP) check() error {
 	if c.MaxTransfers < 0 {
-		return fmt.Errorf("http.maxTransfers is %d: use a number of concurrent downloads, or 0 for no limit", c.MaxTransfers)
+		return setting.Errorf("http.maxTransfers", " is %d: use a number of concurrent downloads, or 0 for no limit", c.MaxTransfers)
 	}
 	return nil
 }
@@ -50,11 +49,11 @@ type Assets struct {
 func (a Assets) check() error {
 	switch {
 	case a.TokenFile != "" && a.Username+a.PasswordFile != "":
-		return errors.New("assets.tokenFile cannot be used together with assets.username or assets.passwordFile: remove one of them")
+		return setting.Errorf("assets.tokenFile", " cannot be used together with assets.username or assets.passwordFile: remove one of them")
 	case a.Username != "" && a.PasswordFile == "":
-		return errors.New("assets.username needs assets.passwordFile")
+		return setting.Errorf("assets.username", " needs assets.passwordFile")
 	case a.PasswordFile != "" && a.Username == "":
-		return errors.New("assets.passwordFile needs assets.username")
+		return setting.Errorf("assets.passwordFile", " needs assets.username")
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/input/yamlhint"
+	"github.com/talos-provision/provision/internal/util/setting"
 	"github.com/talos-provision/provision/inventory/maintenance"
 )
 
@@ -63,16 +64,13 @@ func (c *File) decode(file string, text []byte) (places, error) {
 // places has FILE:LINE:COLUMN for each setting, by its key.
 type places map[string]string
 
-// in adds the place to an error that begins with the key of a setting, such as "dhcp.mode is …".
+// in adds the place to an error about a setting.
 func (p places) in(err error) error {
-	if err == nil {
-		return nil
+	key, found := setting.KeyOf(err)
+	if !found || p[key] == "" {
+		return err
 	}
-	key, _, _ := strings.Cut(err.Error(), " ")
-	if at := p[strings.TrimSuffix(key, ":")]; at != "" {
-		return fmt.Errorf("%s%w", at, err)
-	}
-	return err
+	return fmt.Errorf("%s%w", p[key], err)
 }
 
 var yamlPlace = regexp.MustCompile(`(?m)^(yaml: (unmarshal errors:)?)?\s*line (\d+): `)

@@ -1,7 +1,6 @@
 package settings
 
 import (
-	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/safety/reach"
+	"github.com/talos-provision/provision/internal/util/setting"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -181,38 +181,38 @@ func (c *File) LeaseFile() string { return filepath.Join(c.folder(), "leases") }
 
 func (c *Admin) check() error {
 	if (len(c.Admins) > 0 || len(c.Readers) > 0) && c.ClientCAFile == "" {
-		return fmt.Errorf("admin.admins and admin.readers refer to client certificates: set admin.clientCAFile")
+		return setting.Errorf("admin.admins", " and admin.readers refer to client certificates: set admin.clientCAFile")
 	}
 	if c.Listen == "" || c.Listen == adminOff {
 		return nil
 	}
 	host, _, err := net.SplitHostPort(c.Listen)
 	if err != nil {
-		return fmt.Errorf("admin.listen %s: %w", c.Listen, err)
+		return setting.Errorf("admin.listen", " %s: %w", c.Listen, err)
 	}
 	if (c.CertFile == "") != (c.KeyFile == "") {
-		return fmt.Errorf("admin.certFile and admin.keyFile must be set together")
+		return setting.Errorf("admin.certFile", " and admin.keyFile must be set together")
 	}
 	address, err := netip.ParseAddr(host)
 	local := host == "localhost" || err == nil && address.IsLoopback()
 	if !local && (c.CertFile == "" || c.TokenFile == "" && c.ClientCAFile == "") {
-		return fmt.Errorf("admin.listen %s is reachable from other hosts: set admin.certFile and keyFile, and a tokenFile or clientCAFile, or listen on 127.0.0.1", c.Listen)
+		return setting.Errorf("admin.listen", " %s is reachable from other hosts: set admin.certFile and keyFile, and a tokenFile or clientCAFile, or listen on 127.0.0.1", c.Listen)
 	}
 	return nil
 }
 
 func (c *Serve) check() error {
 	if c.KeepEvents < 0 {
-		return fmt.Errorf("serve.keepEvents is %d: use a number of events, or 0 for the default", c.KeepEvents)
+		return setting.Errorf("serve.keepEvents", " is %d: use a number of events, or 0 for the default", c.KeepEvents)
 	}
 	if c.ProbeInterval < 0 {
-		return fmt.Errorf("serve.probeInterval is %s: use a duration such as 30s, or 0s for no probes", c.ProbeInterval)
+		return setting.Errorf("serve.probeInterval", " is %s: use a duration such as 30s, or 0s for no probes", c.ProbeInterval)
 	}
 	if c.Git.URL == "" && (c.Git.Branch != "" || len(c.Git.VerifyKeys) > 0) {
-		return fmt.Errorf("serve.git has no url")
+		return setting.Errorf("serve.git", " has no url")
 	}
 	if err := reach.Allowed(c.Git.Allow).Check(); err != nil {
-		return fmt.Errorf("serve.git.allow.%w", err)
+		return setting.Below("serve.git.allow.", err)
 	}
 	return nil
 }

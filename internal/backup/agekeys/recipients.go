@@ -7,22 +7,24 @@ import (
 
 	"filippo.io/age"
 	"filippo.io/age/agessh"
+
+	"github.com/talos-provision/provision/internal/util/setting"
 )
 
 // ParseRecipients parses the native and SSH public keys of a setting. It does not pass on age's errors, because they quote a
 // private key that was pasted by mistake (I9).
-func ParseRecipients(setting string, publicKeys []string) ([]age.Recipient, error) {
+func ParseRecipients(name string, publicKeys []string) ([]age.Recipient, error) {
 	var all []age.Recipient
 	for i, key := range publicKeys {
 		parsed := parseRecipientLines(key)
 		if len(parsed) == 0 {
-			return nil, fmt.Errorf("%s[%d] is not an age public key: use the age1… that `age-keygen -y KEYFILE` prints, or an ssh-ed25519 or ssh-rsa public key; "+
-				"recipients of plugins are not supported", setting, i)
+			return nil, setting.Errorf(fmt.Sprintf("%s[%d]", name, i), " is not an age public key: use the age1… that `age-keygen -y KEYFILE` prints, or an ssh-ed25519 or ssh-rsa public key; "+
+				"recipients of plugins are not supported")
 		}
 		all = append(all, parsed...)
 	}
 	if _, err := age.Encrypt(io.Discard, all...); err != nil { // age refuses to mix post-quantum and classic keys
-		return nil, fmt.Errorf("%s: %w", setting, err)
+		return nil, setting.Errorf(name, ": %w", err)
 	}
 	return all, nil
 }

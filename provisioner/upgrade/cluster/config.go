@@ -1,9 +1,9 @@
 package cluster
 
 import (
-	"fmt"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/setting"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -80,23 +80,23 @@ func (c *Config) durations() map[string]time.Duration {
 func (c *Config) Check() error {
 	for key, value := range c.durations() {
 		if value <= 0 {
-			return fmt.Errorf("upgrade.%s is %v: it must be greater than zero", key, value)
+			return setting.Errorf("upgrade."+key, " is %v: it must be greater than zero", value)
 		}
 	}
 	if c.TryTimeout < 0 { // a Config of an older program has none, which means the default
-		return fmt.Errorf("upgrade.tryTimeout is %v: it must be greater than zero", c.TryTimeout)
+		return setting.Errorf("upgrade.tryTimeout", " is %v: it must be greater than zero", c.TryTimeout)
 	}
 	if c.LeaseDuration < 3*c.LeaseRenew {
-		return fmt.Errorf("upgrade.leaseDuration is %v: it must be at least three times upgrade.leaseRenew (%v)", c.LeaseDuration, c.LeaseRenew)
+		return setting.Errorf("upgrade.leaseDuration", " is %v: it must be at least three times upgrade.leaseRenew (%v)", c.LeaseDuration, c.LeaseRenew)
 	}
 	if c.Snapshots != "" && c.KeepSnapshots < 1 {
-		return fmt.Errorf("upgrade.keepSnapshots is %d: it must be at least 1", c.KeepSnapshots)
+		return setting.Errorf("upgrade.keepSnapshots", " is %d: it must be at least 1", c.KeepSnapshots)
 	}
 	if _, err := lifecycle.ParseShare(c.MaxUnavailable); err != nil {
-		return fmt.Errorf("upgrade.maxUnavailable: %w", err)
+		return setting.Errorf("upgrade.maxUnavailable", ": %w", err)
 	}
 	if err := c.Windows.Check(); err != nil {
-		return fmt.Errorf("upgrade.%w", err)
+		return setting.Below("upgrade.", err)
 	}
 	return nil
 }
