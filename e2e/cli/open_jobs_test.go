@@ -126,6 +126,7 @@ func prepareJob(t *testing.T, row interruptedKind) *interruptedJob {
 	edit(t, s.Fleet, "provision.yaml", " bootTimeout: 2m", " bootTimeout: 40s")
 	if row.kind == "config" || row.kind == kindRotation { // the next attempt waits until Talos has rolled back an interrupted try
 		edit(t, s.Fleet, "provision.yaml", "upgrade:\n", "upgrade:\n  tryTimeout: 45s\n")
+		edit(t, s.Fleet, "provision.yaml", "poll: 100ms", "poll: 400ms") // polling during that wait is most of what a point costs
 	}
 	if config := textOf(t, s.ConfigFile()); strings.Contains(config, "leaseDuration: 2m") { // a killed job leaves its Lease behind
 		edit(t, s.Fleet, "provision.yaml", "leaseDuration: 2m", "leaseDuration: 15s")
