@@ -118,6 +118,10 @@ func TestAMemberWithoutAFileIsDriftUntilThePrintedCommandHasRun(t *testing.T) {
 	if r := s.inProd("status"); strings.Contains(r.out, "node-03") || strings.Contains(r.out, "node-05") {
 		t.Errorf("status still has a removed node:\n%s", r.out)
 	}
+	// Talos' discovery still lists the dead member, and a selection must get the verdict of the whole cluster all the same.
+	for _, selection := range [][]string{nil, {"--node", "node-01"}, {"--node", "node-04"}} {
+		s.inProd(append([]string{"cluster", "health", "--timeout", "20s"}, selection...)...).says(t, exitDone)
+	}
 }
 
 func TestADaemonNamesTheRemovalOfADeadNodeAndForgetsItWithItsFile(t *testing.T) {

@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/cluster/unmanaged"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -34,6 +36,31 @@ func (r *Cluster) omittedControlPlanes() (hosts []string) {
 		}
 	}
 	return hosts
+}
+
+// addOmittedMembers adds the etcd members outside the selection to an observation. Without their addresses, Talos' check
+// takes the nodes from its discovery, which still lists one that was removed while it was dead.
+func (r *Cluster) addOmittedMembers(ctx context.Context, seen verdict.Observation) verdict.Observation {
+	omitted := r.omittedControlPlanes()
+	if len(omitted) == 0 {
+		return seen
+	}
+	var members []talos.Member
+	err := r.askControlPlane(ctx, func(host string) (err error) {
+		members, err = r.admin.EtcdMembers(ctx, host)
+		return err
+	})
+	if err != nil { // the check itself will say why
+		return seen
+	}
+	seen.Etcd.Members = members
+	seen.Nodes = slices.Clone(seen.Nodes)
+	for _, host := range omitted {
+		if slices.ContainsFunc(members, func(m talos.Member) bool { return m.At([]string{host}) }) {
+			seen.Nodes = append(seen.Nodes, verdict.Node{ControlPlane: true, Talos: talos.Running{Host: host}})
+		}
+	}
+	return seen
 }
 
 // findUnmanaged finds none for a selection, because a node that was not asked may be any member.

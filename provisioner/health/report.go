@@ -81,7 +81,7 @@ func (r *Cluster) Check(ctx context.Context, timeout time.Duration, progress fun
 	}
 	request := talos.HealthRequest{ControlPlanes: r.addresses(true), Workers: r.addresses(false)}
 	if len(r.seen.Nodes) > 0 {
-		request = r.seen.HealthRequest()
+		request = r.addOmittedMembers(ctx, r.seen).HealthRequest()
 	}
 	request.Timeout = timeout
 	request.OtherNodes = !request.OtherAddresses && len(request.ControlPlanes) > 0 && len(r.omitted)+len(r.unmanaged) > 0
