@@ -101,6 +101,8 @@ type Survey struct {
 
 	// firstRole must finish a change of the cluster's secrets before the other role begins. It is empty for other changes.
 	firstRole string
+	// unfiltered has all machines, if a kind has dropped some from Machines.
+	unfiltered []Machine
 }
 
 // controlPlanes names the control planes. All of them should be members of etcd.

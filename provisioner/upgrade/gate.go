@@ -203,9 +203,9 @@ func (n *node) surveyEtcdNow(ctx context.Context) (Etcd, []Finding, error) {
 	}
 	r.rememberRoles(s.Machines)
 	if s.Etcd = r.surveyEtcd(ctx, s); n.record.Repair {
-		return s.Etcd, quorumFindings(s, n.record.Node, r.inspect(ctx, n.record.Host), n.record.Disruption == DisruptionReboot, r.o.MaxRaftLag), nil
+		return s.Etcd, quorumFindings(s, r.o.Cluster, n.record.Node, r.inspect(ctx, n.record.Host), n.record.Disruption == DisruptionReboot, r.o.MaxRaftLag), nil
 	}
-	return s.Etcd, EtcdFindings(s.controlPlanes(), s.Etcd, r.o.MaxRaftLag), nil
+	return s.Etcd, s.findEtcdProblems(r.o.Cluster, r.o.MaxRaftLag), nil
 }
 
 // textOf joins findings for an error or an event.

@@ -52,8 +52,8 @@ func fromVerdict(found ...verdict.Finding) (all []Finding) {
 func (p planner) healthFindings() (found []Finding) {
 	o := p.observation()
 	o.Cluster = p.Cluster
-	if controlPlanes := p.controlPlanes(); len(controlPlanes) > 0 {
-		found = EtcdFindings(controlPlanes, p.Etcd, p.MaxRaftLag)
+	if len(p.controlPlanes()) > 0 {
+		found = p.findEtcdProblems(p.Cluster, p.MaxRaftLag)
 	}
 	for i, f := range found {
 		if f.Code == CodeEtcdAlarm && p.Etcd.NoSpace() {

@@ -47,6 +47,7 @@ func (s Survey) needsDefrag(node string) bool {
 
 // Plan leaves the workers out: they have no part in it, and a dead one must not keep etcd full.
 func (k defragmentation) Plan(_ context.Context, s Survey) (Plan, []Task, error) {
+	s.unfiltered = s.Machines
 	s.Machines, s.Strangers = slices.DeleteFunc(slices.Clone(s.Machines), func(m Machine) bool { return m.Running.Role != ControlPlane }), nil
 	for i := range s.Machines {
 		m := &s.Machines[i]

@@ -115,14 +115,14 @@ func (p planner) allowRepairs(plan *Plan) {
 		waive(n.Findings)
 	}
 	if first, _ := plan.node(repaired[0]); first.Role == ControlPlane {
-		plan.Findings = append(plan.Findings, quorumFindings(p.Survey, first.Node, first.machine.Running, len(first.Stops) > 0, p.MaxRaftLag)...)
+		plan.Findings = append(plan.Findings, quorumFindings(p.Survey, p.Cluster, first.Node, first.machine.Running, len(first.Stops) > 0, p.MaxRaftLag)...)
 	}
 }
 
 // quorumFindings returns the reason not to repair a control plane now (I13). There is none if its etcd is known to be down,
 // or if the others have a quorum without it. A member that only fails to answer us may still vote (I14).
-func quorumFindings(s Survey, name string, seen talos.Running, reboots bool, maxLag uint64) []Finding {
-	usual := EtcdFindings(s.controlPlanes(), s.Etcd, maxLag)
+func quorumFindings(s Survey, cluster, name string, seen talos.Running, reboots bool, maxLag uint64) []Finding {
+	usual := s.findEtcdProblems(cluster, maxLag)
 	if s.Etcd.NoSpace() { // a full member still votes
 		usual = slices.DeleteFunc(usual, func(f Finding) bool { return f.Code == CodeEtcdAlarm })
 	}

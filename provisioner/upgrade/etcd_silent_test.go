@@ -1,0 +1,25 @@
+package upgrade_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+func TestI24TheEtcdMemberOfASilentControlPlaneIsNotTakenForAStrayOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := fill(t, 3, fragmented)
+		c.boxes["cp-3"].away = true
+		c.alarms = nil
+		plan, _ := c.command(defragRunner)
+		f := findingOf(plan, upgrade.CodeEtcdMembers)
+		powerOn := advice.PowerOn.Of(plan.Cluster, "cp-3").Inline()
+		if f.Blocks != upgrade.ScopeRun || !strings.Contains(f.Hint, powerOn) || strings.Contains(f.Hint, "remove-member") {
+			t.Errorf("got %+v", f)
+		}
+	})
+}
