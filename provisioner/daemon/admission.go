@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/talos-provision/provision/internal/util/dialonce"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -82,6 +83,7 @@ func busyObstacle(busy *web.Error) web.Obstacle {
 // A command that is going to submit the job is refused here already if another state manages the cluster.
 func (jr *jobRunner) preview(ctx context.Context, cluster string, op operation) (busy *web.Error, err error) {
 	jr.leases.lookUpControllers(cluster) // beside the plan, so that a cluster that is down costs no time of its own
+	ctx = dialonce.Remember(ctx)
 	j := &job{op: op}
 	if j.planned, err = op.Plan(ctx); err != nil {
 		return nil, err

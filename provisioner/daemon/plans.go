@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/safety/preflight"
-	"github.com/talos-provision/provision/internal/util/dialonce"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/install"
@@ -26,7 +25,7 @@ func (d *Daemon) Plan(ctx context.Context, r web.RunRequest) (web.PlanAnswer, er
 		plan, g, err = d.installer.planInstall(ctx, r)
 		return plan, err
 	}}
-	busy, err := d.runner.preview(dialonce.Remember(ctx), r.Cluster, op)
+	busy, err := d.runner.preview(ctx, r.Cluster, op)
 	switch {
 	case err != nil:
 		return web.PlanAnswer{}, err
