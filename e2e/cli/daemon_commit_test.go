@@ -42,7 +42,7 @@ func TestI26ACommandWithTheDaemonsSettingsUsesItsCommitAndItsPassword(t *testing
 	clitest.RunGit(t, origin.dir, "rm", "-q", "nodes/demo/node-03.yaml")
 	put(t, f, "provision.yaml", textOf(t, f.ConfigFile())+"serve:\n  git: {url: 'file://"+origin.dir+"', branch: main, path: nodes, allow: {sops: ['*'], bmc.caFile: ['*']}}\n")
 	clitest.RunGit(t, origin.dir, "commit", "-q", "-m", "Delete a node")
-	startDaemon(t, f)
+	d := startDaemon(t, f)
 
 	home := bootedSite{t, t.TempDir()}
 	r := home.apart(nil, "bmc", "power", "status", "--cluster", "demo", "-o", "json", "--config", settings)
@@ -56,6 +56,18 @@ func TestI26ACommandWithTheDaemonsSettingsUsesItsCommitAndItsPassword(t *testing
 		t.Errorf("the deleted node is listed: %+v", r)
 	}
 	unpulled.apart(nil, "bmc", "power", "status", "--cluster", "demo", "--config", settings).says(t, exitDone, "node-03", "git pull")
+
+	bmcs := make([]string, 0, len(f.Machines()))
+	for _, m := range f.Machines() {
+		bmcs = append(bmcs, m.BMC().URL())
+	}
+	home.apart(nil, "inventory", "discover", "--bmc", strings.Join(bmcs, ","), "--cluster", "demo", "--config", settings).
+		says(t, exitDone, "git -C "+unpulled.dir+" pull")
+
+	d.stop()
+	for _, command := range []string{"bmc power status", "status"} {
+		unpulled.apart(nil, append(strings.Fields(command), "--cluster", "demo", "--config", settings)...).says(t, exitDone, "git pull")
+	}
 }
 
 func TestI26ALaptopWithOnlyTheTokenGetsHealthAndPowerAndCanPasteFromTheDashboard(t *testing.T) {

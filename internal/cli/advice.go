@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,8 +16,6 @@ import (
 
 // This file makes printed commands work where they are read. Hints come as text from a daemon or the state, which know
 // neither the reader's flags nor sudo.
-
-var inlineCommand = regexp.MustCompile("`provision [a-z][^`\n]*`")
 
 // dataCommands print a document, even without -o.
 var dataCommands = []string{"cluster kubeconfig", "config render", "inventory render", "inventory show"}
@@ -56,11 +53,7 @@ func (a *app) placeAdvice(c *cobra.Command) {
 	if len(reader.location()) == 0 && !reader.sudo && reader.identity == "" {
 		return
 	}
-	place := func(text string) string {
-		return inlineCommand.ReplaceAllStringFunc(text, func(inline string) string {
-			return "`" + reader.placeCommand(strings.Trim(inline, "`")) + "`"
-		})
-	}
+	place := func(text string) string { return advice.EditInline(text, reader.placeCommand) }
 	a.placedErrOut.place.Store(&place)
 	isTable := reader.output == "table" || reader.output == "wide"
 	forPeople := isTable && a.rule.formats != nil && !slices.Contains(dataCommands, pathBelow(c))

@@ -20,7 +20,7 @@ func (s *session) conditions(ctx context.Context, d client, cluster string) ([]w
 		elsewhere := s.describePowerOnAtDaemon(all[i])
 		all[i] = all[i].Via(s.flags.location()...)
 		if !s.asJSON {
-			all[i].Next = s.flags.addSudo(all[i].Next) + elsewhere
+			all[i].Next = s.enterClone(s.flags.addSudo(all[i].Next)) + elsewhere
 		}
 	}
 	// Without a daemon, nothing is probed. A line that only says so would be on every screen.

@@ -7,10 +7,13 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/internal/safety/reach"
+	"github.com/talos-provision/provision/internal/setup/checkout"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 )
@@ -21,7 +24,9 @@ import (
 // daemonCommit is the checkout that a daemon on this host uses.
 type daemonCommit struct {
 	hash, folder string
-	git          settings.Git
+	// clone is the inventory that the settings name.
+	clone string
+	git   settings.Git
 	// err is why this user cannot read it.
 	err error
 }
@@ -38,7 +43,7 @@ func (a *app) useDaemonCommit(c *settings.File) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	found := &daemonCommit{hash: hash, folder: filepath.Join(tree, filepath.FromSlash(c.Serve.Git.Path)), git: c.Serve.Git, err: err}
+	found := &daemonCommit{hash: hash, folder: filepath.Join(tree, filepath.FromSlash(c.Serve.Git.Path)), clone: c.Inventory, git: c.Serve.Git, err: err}
 	a.commit.CompareAndSwap(nil, found) // a commit that arrives meanwhile must not split a command
 	if commit := a.commit.Load(); commit.err == nil {
 		c.Inventory = commit.folder
@@ -72,6 +77,39 @@ func (commit *daemonCommit) findPassword(b inventory.BMC) inventory.BMC {
 	repository := policyOf(commit.git).FindRepository(commit.folder)
 	b.PasswordFile = cmp.Or(reach.Allowed(commit.git.Allow).CommittedPassword(repository, commit.folder, b.PasswordFile), b.PasswordFile)
 	return b
+}
+
+// findHostFile resolves a relative path in the inventory for a command that has a daemon's settings, and runs in another
+// directory than the daemon. The file is then beside those settings, or in the clone that they name.
+func (a *app) findHostFile(path string) string {
+	c := a.loaded.Load()
+	hasDaemonSettings := c != nil && c.Serve.Git.URL != "" && a.rule.followsDaemon()
+	if !hasDaemonSettings || !filepath.IsLocal(path) || exists(path) {
+		return path
+	}
+	folders := []string{filepath.Dir(a.configFile())}
+	if a.commit.Load() == nil {
+		folders = append(folders, filepath.Dir(c.Inventory))
+	}
+	for _, folder := range folders {
+		if found := filepath.Join(folder, path); exists(found) {
+			return found
+		}
+	}
+	return path
+}
+
+// enterClone lets a command of git work for an operator who has no clone around the working directory.
+func (a *app) enterClone(line string) string {
+	commit := a.commit.Load()
+	if commit == nil || !strings.HasPrefix(line, "git ") {
+		return line
+	}
+	top := checkout.Top(commit.clone)
+	if top == "" {
+		return line + "\n  Run that in a clone of the inventory."
+	}
+	return wording.Command("cd", top) + " && " + line
 }
 
 // resolveDaemonConfig lets a command from the dashboard work in a clone on another host, where its --config does not exist.

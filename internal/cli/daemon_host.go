@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/internal/input/secret"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -50,9 +51,12 @@ func (a *app) adviseOnMissingKey(err error) {
 		return
 	}
 	worksThere := a.rule.works("server") || a.rule.readsDaemonCommit
-	if remedy := a.adviseDaemonHost(c); remedy != "" && worksThere {
-		say(a.errOut, "Without the key, %s\n", remedy)
+	remedy := a.adviseDaemonHost(c)
+	if remedy == "" || !worksThere {
+		return
 	}
+	say(a.errOut, "Without the key, %s\n", remedy)
+	say(a.errOut, "That reads the daemon's commit, and no edit in this clone. For the plan of a branch, see %s\n", wording.ManualURL("gitops.md#review-a-change"))
 }
 
 // explainNoState replaces the advice to create a state, if a daemon has it.

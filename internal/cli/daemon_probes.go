@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/health"
@@ -129,9 +130,6 @@ func (s *session) readProbedHealth(ctx context.Context, remote *web.Client) (hea
 // reportProbes gives the daemon's verdict the form of the command's own. It covers the cluster and these nodes.
 func reportProbes(cluster string, judged web.ClusterHealth, statuses []web.NodeStatus, unmanaged []web.UnmanagedMember) health.Report {
 	report := health.Report{Cluster: cluster, Status: health.Status(judged.Status), Nodes: []health.Node{}, Unmanaged: unmanaged}
-	if judged.Status == web.ClusterProgressing { // a job is changing it
-		report.Status = health.Unknown
-	}
 	for _, issue := range judged.Findings {
 		isSelected := slices.ContainsFunc(statuses, func(n web.NodeStatus) bool { return n.Node == issue.Node })
 		if issue.Node == "" || isSelected {
@@ -142,6 +140,13 @@ func reportProbes(cluster string, judged web.ClusterHealth, statuses []web.NodeS
 	}
 	if len(report.Findings) < len(judged.Findings) {
 		report.Status = verdict.StatusOf(report.Findings)
+	}
+	if judged.Status == web.ClusterProgressing {
+		report.Status = health.Unknown
+		report.Findings = append(report.Findings, health.Finding{
+			Code: "health", Status: health.Unknown, Text: "a job is changing the cluster, and the daemon has found nothing else wrong; it judges the job's nodes when they are done",
+			Hint: advice.Status.Of(cluster).Inline() + " shows the progress",
+		})
 	}
 	for _, size := range judged.Etcd {
 		report.Etcd = append(report.Etcd, health.Database(size))
@@ -204,6 +209,7 @@ func (s *session) readProbedPower(ctx context.Context, remote *web.Client) (*bmc
 	if i := slices.IndexFunc(statuses, func(n web.NodeStatus) bool { return !n.Health.Checked.IsZero() }); i >= 0 {
 		say(s.errOut, "They are %s old.\n", age(statuses[i].Health.Checked, time.Now()))
 	}
+	say(s.errOut, "A node whose Talos responds counts as on, so this does not test the BMC login. For that, %s\n", s.adviseBMCHost())
 	targets := make([]outofband.Target, len(statuses))
 	for i, status := range statuses {
 		n := nodes[status.Cluster+"/"+status.Node]
@@ -218,11 +224,15 @@ func (s *session) readProbedPower(ctx context.Context, remote *web.Client) (*bmc
 			if h.Held {
 				m.Result.Error += ", because it is on hold"
 			}
-			m.Result.Error += "; " + cmp.Or(s.adviseDaemonHost(&s.config), "run this on a host that has the BMC password")
+			m.Result.Error += "; " + s.adviseBMCHost()
 			continue
 		}
 		m.Result.Outcome = outofband.Done
 		m.Result.PowerState = bmc.PowerState(h.Power)
 	}
 	return r, nil
+}
+
+func (s *session) adviseBMCHost() string {
+	return cmp.Or(s.adviseDaemonHost(&s.config), "run this on a host that has the BMC password")
 }

@@ -43,6 +43,9 @@ func (a *app) readInventory(c settings.File) (*inventory.Tree, inventory.Finding
 		err = &statusError{exitUsage, r.err.Error()}
 	}
 	if err == nil {
+		for i, n := range r.tree.Nodes {
+			r.tree.Nodes[i].BMC.CAFile = a.findHostFile(n.BMC.CAFile)
+		}
 		a.warnOfWorkingTree(context.Background(), c.Inventory, r.tree.Nodes)
 	}
 	return r.tree, r.findings, err

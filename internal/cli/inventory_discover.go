@@ -79,7 +79,7 @@ and need your decision, and the others were written.`,
 	p := c.Flags()
 	f.addBMCFlags(p)
 	p.StringVar(&f.nameFormat, "name-format", "node-%02d", "name pattern for new nodes; numbering continues after the highest number in the cluster")
-	p.BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next run of the cluster installs them")
+	p.BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next installation of the cluster includes them")
 	p.BoolVar(&f.pin, "pin", false, "save the key that each BMC presents as bmc.fingerprint, unless the node has one")
 	f.completion.addFlags(p)
 	p.BoolVar(&f.write, "write", false, "write the files, instead of showing what would be written")
@@ -202,6 +202,7 @@ func (a *app) discoverJobs(ctx context.Context, f discoverFlags, c settings.File
 			known[endpoint] = append(known[endpoint], n)
 		}
 	}
+	defaults.CAFile = a.findHostFile(defaults.CAFile)
 	var jobs []discovery.Job
 	for _, t := range targets {
 		nodes := selectNodesOfSystem(known[t.Endpoint], t)

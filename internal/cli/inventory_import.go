@@ -66,7 +66,7 @@ the inventory has an error, and nothing was written.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return a.inventoryImport(args[0], f) },
 	}
-	c.Flags().BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next run of the cluster installs them")
+	c.Flags().BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next installation of the cluster includes them")
 	c.Flags().BoolVar(&f.write, "write", false, "write the files, instead of showing what would be written")
 	c.Flags().StringArrayVar(&f.columns, "column", nil, "map a column to a field with `HEADING=FIELD`, or skip it with HEADING=; may be repeated")
 	c.Flags().StringArrayVar(&f.where, "where", nil, "import only rows that match `HEADING=VALUE`; values of one column are ORed, different columns are ANDed")

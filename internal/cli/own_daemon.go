@@ -47,6 +47,7 @@ func (s *session) unlessDry(duty daemon.Duty) daemon.Duty {
 // withOwnDaemon calls command with a daemon that lasts until it returns. Everything that can fail
 // without touching a machine is tried first.
 func (s *session) withOwnDaemon(ctx context.Context, n need, command func(context.Context, client) error) (err error) {
+	s.warnOfStaleCloneWithoutDaemon(&s.config)
 	if n.read != nil {
 		if err := n.read(); err != nil {
 			return err
@@ -144,6 +145,6 @@ func (s *session) serveGuests(ctx context.Context, own *daemon.Own) {
 		err = server.Run(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
-		s.log.Warn("`provision status` cannot see this run", "error", err)
+		s.log.Warn("`provision status` cannot see this job", "error", err)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/cluster/controllers"
@@ -68,43 +67,6 @@ func findInventoryAbove() string {
 
 func (a *app) namesInventory() bool {
 	return a.flags.inventory != "" || os.Getenv("PROVISION_INVENTORY") != ""
-}
-
-// warnOfStaleClone is for commands that work by themselves beside a daemon. They must not depend on its answer.
-func (a *app) warnOfStaleClone(c *settings.File) {
-	readsOwnFiles := !a.rule.daemons && a.rule.works("server") && a.commit.Load() == nil
-	if !readsOwnFiles {
-		return
-	}
-	folder := checkout.Resolved(c.Inventory)
-	hasDaemon := c.Serve.Git.URL != "" || exists(filepath.Join(folder, controllers.DaemonsFile))
-	if !hasDaemon || checkout.Head(folder) == "" {
-		return
-	}
-	commit := readDaemonCommit(c)
-	if commit == "" {
-		return
-	}
-	if !checkout.HasCommit(folder, commit) || checkout.IsBehind(folder, commit) {
-		a.cloneIsStale.Store(true)
-		a.warnOnce("this command reads your clone, which lacks the daemon's commit %.12s: run `git pull`", commit)
-	}
-}
-
-// readDaemonCommit returns "" unless a daemon on git responds quickly.
-func readDaemonCommit(c *settings.File) string {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-	defer cancel()
-	remote, err := c.Daemon(ctx)
-	if err != nil || remote == nil {
-		return ""
-	}
-	defer remote.Close()
-	info, err := remote.Inventory(ctx)
-	if err != nil || info.Commit == nil {
-		return ""
-	}
-	return info.Commit.Hash
 }
 
 // localDifference is how the operator's files differ from a daemon's inventory. It is zero if they do not, or if there are none.

@@ -24,7 +24,7 @@ func rolloutHeading(p wholePlan, r web.Rollout) string {
 	switch {
 	case slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return o.Code == string(upgrade.CodeNeverReady) }): // its hint has the command
 		return heading
-	case r.Automatic && p.Inventory.Daemon && slices.ContainsFunc(r.Findings, isBreaking): // the daemon never applies that
+	case r.Automatic && p.Inventory.Daemon && slices.ContainsFunc(r.Findings, needsOperator):
 		return heading
 	case r.Automatic && p.Inventory.Daemon:
 		return heading + " (the daemon rolls this out)"
@@ -34,7 +34,10 @@ func rolloutHeading(p wholePlan, r web.Rollout) string {
 	return fmt.Sprintf("%s (provision %s --cluster %s)", heading, strings.TrimSpace(kind.Command+" "+kind.FromInventory), p.Cluster)
 }
 
-func isBreaking(o web.Obstacle) bool { return o.Code == string(upgrade.CodeConfigBreaking) }
+// needsOperator reports whether a finding keeps the daemon from ever starting the rollout.
+func needsOperator(o web.Obstacle) bool {
+	return o.Code == string(upgrade.CodeConfigBreaking) || o.Code == string(upgrade.CodeDowngrade)
+}
 
 // uncomparedNodes says which secrets the nodes of a plan lack.
 func uncomparedNodes(p install.Plan) []string {

@@ -188,3 +188,6 @@ func acceptAs(c *cobra.Command, older, name string) {
 func (a *app) addYes(c *cobra.Command, usage string) {
 	c.Flags().BoolVarP(&a.flags.yes, "yes", "y", false, usage)
 }
+
+// followsDaemon reports whether the command must use the same inventory as a daemon, if there is one.
+func (r rule) followsDaemon() bool { return r.works("server") || r.readsDaemonCommit }

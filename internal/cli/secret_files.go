@@ -53,6 +53,7 @@ func (a *app) warnOfMode(file string) {
 // bmc.ErrNoAccount. It does not name the BMC, because no BMC was contacted and others may lack the same password.
 func (a *app) password(ctx context.Context, b inventory.BMC) (string, error) {
 	b = a.commit.Load().findPassword(b)
+	b.PasswordFile = a.findHostFile(b.PasswordFile)
 	password, err := b.Password(ctx, inventory.Secrets{ReadFile: func(file string) ([]byte, error) {
 		a.warnOfMode(file)
 		return input.Password.ReadBytes(file)

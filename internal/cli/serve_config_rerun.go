@@ -136,11 +136,19 @@ func (d *daemonSetup) tellChanges(text []byte) error {
 	return tell(d.out, "wrote %s\n", d.flags.out)
 }
 
+func (d *daemonSetup) formatServeCommand() string {
+	const serve = "sudo provision serve --config "
+	if d.workdir == settings.Absolute(".") || len(d.findRelativeFiles()) == 0 {
+		return serve + shellWord(d.flags.out)
+	}
+	return "cd " + shellWord(d.workdir) + " && " + serve + shellWord(filepath.Base(d.flags.out))
+}
+
 // tellNext says what puts the file to use.
 func (d *daemonSetup) tellNext() {
 	if d.earlier == nil {
 		if d.flags.out != "" && settings.Absolute(d.flags.out) != settings.PackageFile {
-			say(d.out, "Next: sudo provision serve --config %s\n", shellWord(d.flags.out))
+			say(d.out, "Next: %s\n", d.formatServeCommand())
 		}
 		return
 	}

@@ -115,16 +115,22 @@ func (d *daemonSetup) trial(ctx context.Context) (*source.Refusal, error) {
 	return refusal, ctx.Err()
 }
 
+// findRelativeFiles returns the files of this host that the inventory names relative to the daemon's working directory.
+func (d *daemonSetup) findRelativeFiles() []string {
+	here := d.needed(settings.Absolute(".")).HostFiles()
+	return slices.DeleteFunc(d.needed("/elsewhere").HostFiles(), func(file string) bool { return slices.Contains(here, file) })
+}
+
 // hostProblems returns what this host lacks for the daemon.
 func (d *daemonSetup) hostProblems() (problems []string) {
-	needed, here := d.needed(d.workdir), d.needed(settings.Absolute(".")).HostFiles()
+	needed := d.needed(d.workdir)
 	files := append(needed.HostFiles(), d.git.TokenFile, d.git.KeyFile, d.git.KnownHosts)
 	for _, file := range files {
 		if file != "" && !exists(file) {
 			problems = append(problems, "the daemon needs the file "+file+": copy it there")
 		}
 	}
-	if relative := slices.DeleteFunc(d.needed("/elsewhere").HostFiles(), func(file string) bool { return slices.Contains(here, file) }); len(relative) > 0 {
+	if relative := d.findRelativeFiles(); len(relative) > 0 {
 		problems = append(problems, fmt.Sprintf("the inventory names %s by a relative path: start the daemon in %s", filepath.Base(relative[0]), d.workdir))
 	}
 	for _, name := range needed["bmc.passwordEnv"] {

@@ -116,7 +116,7 @@ func (a *app) loadConfig() (settings.File, error) {
 	if err != nil {
 		return c, err
 	}
-	if a.rule.works("server") || a.rule.readsDaemonCommit {
+	if a.rule.followsDaemon() {
 		if own := a.findOwnInventory(&c); own != "" {
 			c.Inventory = own
 		} else {

@@ -110,8 +110,3 @@ func (c Command) String() string {
 
 // Inline returns the command line as it stands in a sentence.
 func (c Command) Inline() string { return "`" + c.String() + "`" }
-
-// Runs reports whether a command line has a verb. The API and the state hold commands only as lines.
-func Runs(line string, v Verb) bool {
-	return strings.HasPrefix(line+" ", "provision "+string(v)+" ")
-}

@@ -2,7 +2,10 @@ package dashboard
 
 import (
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/web"
+	"slices"
+	"strings"
 )
 
 // commands writes the command lines that the pages propose. Its value is the flags that lead to this daemon.
@@ -33,4 +36,19 @@ func (c commands) complete(plain web.Condition) web.Condition {
 		}
 	}
 	return whole
+}
+
+// completeInline adds the flags to the commands in a sentence. One that names no cluster is only mentioned, and those
+// that edit the inventory run in the operator's clone.
+func (c commands) completeInline(text string) string {
+	if len(c) == 0 {
+		return text
+	}
+	return advice.EditInline(text, func(line string) string {
+		editsClone := advice.Runs(line, advice.Rotate) || advice.Runs(line, advice.ClusterInit) || advice.Runs(line, advice.Migrate)
+		if editsClone || !advice.NamesCluster(line) || slices.Contains(strings.Fields(line), c[0]) {
+			return line
+		}
+		return line + " " + wording.Command(c...)
+	})
 }
