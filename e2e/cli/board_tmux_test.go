@@ -374,7 +374,7 @@ func TestWatchShowsARunOfAnotherAndStopsNothing(t *testing.T) {
 	if got := run.end(); got != exitInterrupted {
 		t.Errorf("the run that was watched ended with status %d, want %d", got, exitInterrupted)
 	}
-	second.await("run has finished", "status=0")
+	second.await("job has finished", "status=0")
 	second.isSane()
 }
 

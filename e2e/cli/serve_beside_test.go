@@ -42,7 +42,7 @@ func TestWithoutADaemonItsCommandsSayWhatToDo(t *testing.T) {
 	f := startFleet(t, fleet.Config{Nodes: 1})
 	at := func(args ...string) result { return provision(t, append(args, "--config", f.ConfigFile())...) }
 	at("events").says(t, exitDone)
-	at("events", "--follow").says(t, exitFailed, "there is no daemon and no run to follow")
+	at("events", "--follow").says(t, exitFailed, "there is no daemon and no job to follow")
 	at("stop", "--cluster", "demo").says(t, exitFailed, "no daemon", "--server")
 	at("status", "--server", "http://127.0.0.1:1").says(t, exitFailed, "no response from http://127.0.0.1:1", "provision serve")
 	at("status", "--server", "http://192.0.2.1:9090").says(t, exitUsage, "https")

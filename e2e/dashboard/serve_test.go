@@ -41,7 +41,7 @@ func TestDashboardOfARealDaemon(t *testing.T) {
 	}{
 		{"signing in and out", signingInAndOut},
 		{"before any run", beforeAnyRun},
-		{"a run is followed", aRunIsFollowed},
+		{"a job is followed", aRunIsFollowed},
 		{"every page", everyPage},
 		{"without JavaScript", withoutJavaScript},
 		{"by keyboard", byKeyboard},
@@ -108,14 +108,14 @@ func aRunIsFollowed(t *testing.T, d *daemon) {
 		return fmt.Sprintf(`document.querySelector('tr[data-node="demo/%s"]').innerText`, node)
 	}
 	p.until("a node to boot", row("node-01")+`.includes("Booting") || `+row("node-01")+`.includes("PowerCycled")`)
-	overview.until("the overview to show the run", `document.querySelector("td.work").innerText.includes("installation")`)
+	overview.until("the overview to show the job", `document.querySelector("td.work").innerText.includes("installation")`)
 	resume()
 	p.until("a node to fail", row("node-02")+`.includes("Failed")`)
 	for _, node := range []string{"node-01", "node-03", "node-04", "node-05", "node-06"} {
 		p.until(node+" to be up", row(node)+`.includes("Maintenance")`)
 	}
 	overview.until("the overview to say that one failed", `document.getElementById("needs").innerText.includes("provision install --cluster demo --node node-02 --config /")`)
-	overview.until("the run to be over", `!document.querySelector("td.work").innerText`)
+	overview.until("the job to be over", `!document.querySelector("td.work").innerText`)
 	overview.until("one node to be left", `document.querySelector("td.install").innerText === "1"`)
 	overview.do(chromedp.Click(chromedp.CSS("#needs .copy")))
 	overview.until("the command to be copied, or selected", `["Copied", "Selected"].includes(document.querySelector("#needs .copy").textContent)`)
@@ -143,7 +143,7 @@ func aRunIsFollowed(t *testing.T, d *daemon) {
 	}
 	p.open(d.url + "/runs/" + run.ID)
 	if said := p.text("main"); !strings.Contains(said, "✕ finished, 1 of 6 failed") || !strings.Contains(said, "5 in maintenance") {
-		t.Errorf("the page of the run says: %s", said)
+		t.Errorf("the page of the job says: %s", said)
 	}
 }
 
@@ -236,7 +236,7 @@ func withoutJavaScript(t *testing.T, d *daemon) {
 	}
 	p.do(chromedp.Click(chromedp.CSS(".acts summary")))
 	p.follow(chromedp.SendKeys(chromedp.CSS("#reason"), "a new disk\r"))
-	if said := p.text("main"); !strings.Contains(said, "Held. No run touches") || !strings.Contains(said, "on hold a new disk by token") {
+	if said := p.text("main"); !strings.Contains(said, "Held. No job touches") || !strings.Contains(said, "on hold a new disk by token") {
 		t.Errorf("after the hold the page says: %s", said)
 	}
 	p.follow(chromedp.Click(chromedp.CSS(".acts button")))

@@ -101,7 +101,7 @@ func (r initResult) printLayout(w io.Writer, c *clusterAnswers, next flags) erro
 	say(w, "\nThe Kubernetes API is at %s.\n", r.Endpoint)
 	next.cluster, next.sudo = r.Cluster, next.server == ""
 	if open := c.withoutDisk(); len(open) > 0 {
-		say(w, "No disk is known for %s. The next run takes them to maintenance mode; then run this command again.\n", foldNames(layout.Names(open)))
+		say(w, "No disk is known for %s. The next installation takes them to maintenance mode; then run this command again.\n", foldNames(layout.Names(open)))
 	}
 	lost := c.Where((*layout.Node).LostDisk)
 	for _, n := range lost {

@@ -139,7 +139,7 @@ func printDetail(w io.Writer, d web.NodeDetail) error {
 	}
 	tables := d.HardwareTables()
 	if tables == nil {
-		say(w, "\nDisks and NICs are known once a run has seen the node in maintenance.\n")
+		say(w, "\nDisks and NICs are known once a job has seen the node in maintenance.\n")
 	}
 	for _, t := range tables {
 		if err := printHardware(w, t, "Talos"); err != nil {
@@ -183,7 +183,7 @@ func detailRows(d web.NodeDetail) [][]string {
 		{"Message:", r.Message},
 		{"Hold:", hold},
 		{"Conflict:", d.Conflict},
-		{"Run:", r.Run},
+		{"Job:", r.Run},
 		{"Address:", reported(r.Address, listed.IP)},
 		{"BMC:", listed.BMC},
 		{"Outlet:", listed.Outlet},

@@ -57,7 +57,7 @@ func (a *app) events(ctx context.Context, follow bool) error {
 func (s *session) eachEvent(ctx context.Context, follow bool, show func(store.Event)) error {
 	return s.withDaemon(ctx, need{duty: daemon.Reads}, func(ctx context.Context, d client) error {
 		if follow && d.own() && !s.config.SharesState() {
-			return &statusError{exitFailed, "there is no daemon and no run to follow: omit --follow to see the events so far"}
+			return &statusError{exitFailed, "there is no daemon and no job to follow: omit --follow to see the events so far"}
 		}
 		err := s.labelsOf(d).streamEvents(ctx, web.StreamOptions{Follow: follow, Cluster: s.flags.cluster}, func(e web.Event) error {
 			show(e.Event)

@@ -101,7 +101,7 @@ func (g *guard) end(message string) {
 func guardCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:    guardCommandName,
-		Short:  "Restore the terminal when a run with a board is killed (internal)",
+		Short:  "Restore the terminal when a job with a board is killed (internal)",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {

@@ -14,7 +14,7 @@ import (
 func (a *app) planCommit(cmd *cobra.Command, commit string) error {
 	ofRun := []string{"until", "reinstall", "accept-data-loss", "wipe-volumes", "wipe-data-disks", "outside-window", "no-drain", "evict-bare-pods", "kubeconfig", "all-at-once"}
 	if a.flags.nodes+a.flags.selector+a.flags.exclude != "" || slices.ContainsFunc(ofRun, cmd.Flags().Changed) {
-		return usageError("--commit plans a whole cluster as a merge would change it: omit the flags that select nodes or plan a run")
+		return usageError("--commit plans a whole cluster as a merge would change it: omit the flags that select nodes or plan a job")
 	}
 	ctx := cmd.Context()
 	s, err := a.openForCluster(ctx)

@@ -67,7 +67,7 @@ func byDriver(p install.Plan) []string {
 		case n.Outlet.Cuts:
 			return []string{"power is CUT and restored, because the outlet is proven; it is unknown whether the machine is in use"}
 		}
-		return []string{"powered on; an unproven outlet that is already on is not cut, and the run then waits for you"}
+		return []string{"powered on; an unproven outlet that is already on is not cut, and the job then waits for you"}
 	})
 }
 
@@ -84,7 +84,7 @@ func byHand(p install.Plan) []string {
 	}
 	return []string{
 		foldNames(names),
-		"It is unknown whether they are in use. Each is installed when it next boots from the network during the run.",
+		"It is unknown whether they are in use. Each is installed when it next boots from the network during the job.",
 		"If one has a BMC, set its bmc.address.",
 	}
 }

@@ -117,7 +117,7 @@ func (s *setup) credentialFlags() []string {
 func (s *setup) printNextSteps(out io.Writer, f flags) error {
 	asked := !s.hasCredentials()
 	if asked && s.PasswordFile == "" {
-		say(out, "\nExport BMC_PASSWORD, and pass it on to a run with `sudo --preserve-env=BMC_PASSWORD`.\n")
+		say(out, "\nExport BMC_PASSWORD, and pass it on with `sudo --preserve-env=BMC_PASSWORD`.\n")
 	}
 	f.cluster = "" // each command below names it
 	discover := []string{"--cluster", s.cluster, "--bmc", cmp.Or(s.bmcs, "FIRST-BMC,SECOND-BMC"), "--install", "--write"}

@@ -174,7 +174,7 @@ func (a *app) restore(ctx context.Context, file string) error {
 	say(a.errOut, "warning: %s\n", lostByRestore)
 	unfinished, err := unfinishedIn(file)
 	if err != nil {
-		return &statusError{exitFailed, fmt.Sprintf("%s is restored, but its unfinished work cannot be listed: %v; `provision state check` lists the runs", target, err)}
+		return &statusError{exitFailed, fmt.Sprintf("%s is restored, but its unfinished work cannot be listed: %v; `provision state check` lists the jobs", target, err)}
 	}
 	if asJSON {
 		return a.printJSON(struct {

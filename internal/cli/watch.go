@@ -59,7 +59,7 @@ func (a *app) watch(ctx context.Context) error {
 				return err
 			}
 		} else if !s.config.SharesState() {
-			return &statusError{exitFailed, "there is no daemon and no run to watch: `provision status` shows the last known states"}
+			return &statusError{exitFailed, "there is no daemon and no job to watch: `provision status` shows the last known states"}
 		}
 		labels := s.labelsOf(d)
 		w.nodes, w.holds, w.events, w.lookup = labels.nodes, d.Holds, labels.streamEvents, lookupBy(d)
@@ -155,7 +155,7 @@ func (s *session) watchAll(ctx context.Context, w watched) error {
 	})
 	switch {
 	case errors.Is(err, errOver):
-		say(s.errOut, "the run has finished: `provision status` shows the result\n")
+		say(s.errOut, "the job has finished: `provision status` shows the result\n")
 		return nil
 	case errors.Is(err, context.Canceled):
 		return nil // the person has stopped watching

@@ -41,7 +41,7 @@ func (d *Daemon) Collector() prometheus.Collector {
 		runs:      desc("runs_active", "Installations in progress on this daemon."),
 		jobs:      desc("jobs_active", "Jobs in progress on this daemon, by kind: install, talos, kubernetes, config, reboot, defrag, removal, wipe or restore.", "cluster", "kind"),
 		states:    desc("nodes", "Nodes by last known state.", "cluster", "state"),
-		ages:      desc("node_longest_in_state_seconds", "Longest time that a node of an active run has been in its current state, by state. Excludes nodes that have reached their goal, failed or are held.", "cluster", "state"),
+		ages:      desc("node_longest_in_state_seconds", "Longest time that a node of an active job has been in its current state, by state. Excludes nodes that have reached their goal, failed or are held.", "cluster", "state"),
 		unknown:   desc("unknown_machines", "Machines that requested a boot script and matched no inventory node, or several; at most 1,000 are kept."),
 		blocked:   desc("upgrade_blocked", "Whether the rollout that a cluster needs is blocked (1). A closed maintenance window does not count.", "cluster"),
 		suspended: desc("cluster_suspended", "1 for each cause for which the automatic work on a cluster is suspended.", "cluster", "cause"),

@@ -109,7 +109,7 @@ const (
 	CodeHealth           Code = "health"                     // the Talos health check fails
 	CodeFailing          Code = "controller-failing"         // a Talos controller keeps failing on the node, or a boot task has failed. The node is not rebooted or upgraded. It is only a note for a config change without a reboot, and blocks the job if the rollout has caused it
 	CodeRetrying         Code = "controller-retrying"        // a Talos controller has failed, and has not retried with the node's current config yet. It blocks the job before a reboot of the node
-	CodeDiagnostic       Code = "diagnostic"                 // Talos reports a diagnostic on the node. A config change treats it like `controller-failing`, and it blocks every other run
+	CodeDiagnostic       Code = "diagnostic"                 // Talos reports a diagnostic on the node. A config change treats it like `controller-failing`, and it blocks every other job
 	CodeEtcdSize         Code = "etcd-size"                  // an etcd database has more than 80% of its quota; in a defragmentation, the size of each
 	CodeEtcdFull         Code = "etcd-full"                  // etcd has raised NOSPACE, and a defragmentation would not free enough
 	CodeExpires          Code = "certificate-expires"        // a CA of the cluster expires within 30 days

@@ -38,7 +38,7 @@ var (
 	ErrUnauthorized = &Error{Code: CodeUnauthorized, Message: "not authorised"}
 	ErrForbidden    = &Error{Code: CodeForbidden, Message: "not allowed"}
 	ErrNotFound     = &Error{Code: CodeNotFound, Message: "not found"}
-	ErrBusy         = &Error{Code: CodeBusy, Message: "the nodes are in use by another run"}
+	ErrBusy         = &Error{Code: CodeBusy, Message: "the nodes are in use by another job"}
 	ErrPlanChanged  = &Error{Code: CodePlanChanged, Message: "the plan has changed"}
 	ErrTooMany      = &Error{Code: CodeTooMany, Message: "too many streams"}
 	ErrUnavailable  = &Error{Code: CodeUnavailable, Message: "not available"}

@@ -66,7 +66,7 @@ func queryParameter(name, kind, description string) parameter {
 
 // pathParameters returns the parameters in a path such as /runs/{id}.
 func pathParameters(path string) []parameter {
-	descriptions := map[string]string{"cluster": "The name of a cluster.", "node": "The name of a node of the cluster.", "id": "The id of a run."}
+	descriptions := map[string]string{"cluster": "The name of a cluster.", "node": "The name of a node of the cluster.", "id": "The id of a job."}
 	matches := regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1)
 	all := make([]parameter, 0, len(matches))
 	for _, match := range matches {

@@ -34,7 +34,7 @@ func (s *Server) run(c *call) (RunInfo, error) {
 	}
 	i := slices.IndexFunc(runs, func(r RunInfo) bool { return r.ID == c.PathValue("id") })
 	if i < 0 {
-		return RunInfo{}, NotFound("there is no run %q; see the list of runs", c.PathValue("id"))
+		return RunInfo{}, NotFound("there is no job %q; see the list of jobs", c.PathValue("id"))
 	}
 	return runs[i], nil
 }

@@ -39,7 +39,7 @@ func daemonRoutes() []route {
 		result: "The process is healthy.", unhealthy: "The process should be restarted.",
 	}, {
 		method: "GET", path: "/readyz", role: roleNone, handler: health(func(c Check) bool { return c.OK }),
-		id: "ready", summary: "Readiness: whether the daemon can start runs.", result: "Ready.", unhealthy: "Not ready.",
+		id: "ready", summary: "Readiness: whether the daemon can start jobs.", result: "Ready.", unhealthy: "Not ready.",
 	}, {
 		method: "GET", path: Prefix + "/openapi.json", role: roleRead, handler: writes((*Server).openAPI, media{jsonType: {"type": "object"}}),
 		id: "openapi", summary: "This document.", result: "The document.",
@@ -93,7 +93,7 @@ func nodeRoutes() []route {
 		id: "machines", summary: "The machines that the state knows, whatever their names in the inventory are.", result: "The machines.",
 	}, {
 		method: "GET", path: Prefix + "/outlets", role: roleRead, handler: reads(controller.Outlets),
-		id: "outlets", summary: "The outlets of power drivers that have been shown to feed a machine, or that a run has just switched on.", result: "The outlets.",
+		id: "outlets", summary: "The outlets of power drivers that have been shown to feed a machine, or that a job has just switched on.", result: "The outlets.",
 	}, {
 		method: "POST", path: Prefix + "/nodes/{cluster}/{node}/hold", role: roleAdmin, handler: accepts((*Server).hold),
 		id: "hold", summary: "Put a node on hold.", result: "The stored hold.",
@@ -132,24 +132,24 @@ func runRoutes() []route {
 		id: "planning", summary: "The plans being computed, and their progress.", result: "The plans.",
 	}, {
 		method: "POST", path: Prefix + "/plans", role: roleAdmin, handler: accepts((*Server).plan), slow: true,
-		id: "plan", summary: "Show what a run would do to each node, and why. This touches nothing.", result: "The plan and its digest.",
+		id: "plan", summary: "Show what a job would do to each node, and why. This touches nothing.", result: "The plan and its digest.",
 	}, {
 		method: "GET", path: Prefix + "/runs", role: roleRead, handler: returns((*Server).runs),
-		id: "runs", summary: "All known runs, newest first.", result: "The runs.",
+		id: "runs", summary: "All known installations, newest first.", result: "The installations.",
 	}, {
 		method: "POST", path: Prefix + "/runs", role: roleAdmin, handler: accepts((*Server).start), status: http.StatusAccepted, slow: true,
-		id: "start", summary: "Start the run of a confirmed plan. digest is required. 409 means that the plan has changed, and contains the new plan, or that another run has the nodes.",
-		result: "The run has started. It continues in the background.",
+		id: "start", summary: "Start the installation of a confirmed plan. digest is required. 409 means that the plan has changed, and contains the new plan, or that another job has the nodes.",
+		result: "The job has started. It continues in the background.",
 	}, {
 		method: "GET", path: Prefix + "/runs/{id}", role: roleRead, handler: returns((*Server).run),
-		id: "run", summary: "One run.", result: "The run.",
+		id: "run", summary: "One installation.", result: "The installation.",
 	}, {
 		method: "POST", path: Prefix + "/runs/{cluster}/stop", role: roleAdmin, handler: does((*Server).stop),
-		id: "stop", summary: "Stop the runs of a cluster at a point where they can be continued, and suspend it. 404 means that none was active; the cluster is still suspended, unless it has a rollout to stop.", result: "The runs are stopping.",
+		id: "stop", summary: "Stop the jobs of a cluster at a point where they can be continued, and suspend it. 404 means that none was active; the cluster is still suspended, unless it has a rollout to stop.", result: "The jobs are stopping.",
 	}, {
 		method: "GET", path: Prefix + "/history", role: roleRead, handler: readsCluster(controller.History),
 		id: "history", query: []parameter{queryParameter("cluster", "string", "Only those of this cluster.")},
-		summary: "The last 50 runs and rollouts of each cluster.", result: "The runs and rollouts, newest first.",
+		summary: "The last 50 jobs of each cluster.", result: "The jobs, newest first.",
 	}, {
 		method: "GET", path: Prefix + "/events", role: roleRead, endless: true,
 		handler: writes((*Server).events, media{
@@ -163,7 +163,7 @@ func runRoutes() []route {
 			},
 			queryParameter("follow", "boolean", "Keep streaming new events."),
 			queryParameter("cluster", "string", "Only the events of this cluster."),
-			queryParameter("run", "string", "Only the events of this run."),
+			queryParameter("run", "string", "Only the events of this job."),
 		},
 		id: "events", summary: "The events of all nodes in order, as JSON lines or as server-sent events. The last line says why the stream ended. " +
 			"If there is none, the connection was lost. Use after to resume the stream.",

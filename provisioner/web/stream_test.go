@@ -85,7 +85,7 @@ func TestTheEventsThatAreAskedFor(t *testing.T) {
 		{"after one", web.StreamOptions{After: 990}, numbers(991, 1000, nil)},
 		{"after the last", web.StreamOptions{After: 1000}, nil},
 		{"of a cluster", web.StreamOptions{After: 3, Cluster: "prod"}, numbers(4, 1000, func(e store.Event) bool { return e.Cluster == "prod" })},
-		{"of a run of a cluster", web.StreamOptions{Cluster: "lab", Run: "run-1"}, numbers(1, 1000, func(e store.Event) bool { return e.Cluster == "lab" && e.Run == "run-1" })},
+		{"of a job of a cluster", web.StreamOptions{Cluster: "lab", Run: "run-1"}, numbers(1, 1000, func(e store.Event) bool { return e.Cluster == "lab" && e.Run == "run-1" })},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

@@ -33,10 +33,10 @@ func TestARunIsWaitedForToItsEnd(t *testing.T) {
 	c := client(t, web.Endpoint{Socket: path})
 	run, err := c.Wait(t.Context(), "run-1")
 	if err != nil || !run.Finished.Equal(moment.Add(time.Hour)) || looks.Load() != 4 {
-		t.Errorf("after %d looks the run is %+v, %v; want it finished after 4", looks.Load(), run, err)
+		t.Errorf("after %d looks the job is %+v, %v; want it finished after 4", looks.Load(), run, err)
 	}
 	if _, err := c.Wait(t.Context(), "run-9"); !errors.Is(err, web.ErrNotFound) {
-		t.Errorf("to wait for no run is answered %v; want ErrNotFound", err)
+		t.Errorf("to wait for no job is answered %v; want ErrNotFound", err)
 	}
 	looks.Store(-1 << 40) // it never ends
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)

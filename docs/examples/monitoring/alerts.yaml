@@ -11,7 +11,7 @@ groups:
       severity: critical
     annotations:
       summary: 'The daemon on {{ $labels.instance }} cannot be scraped'
-      description: 'The daemon is down, or Prometheus cannot read it. Running machines are not affected, but booting machines get no response unless another controller leads the site. Check `systemctl status provision` and its log. If it runs, query its /healthz from the Prometheus host: the cause can be a firewall, a certificate or a changed read token.'
+      description: 'The daemon is down, or Prometheus cannot read it. Running machines are not affected, but booting machines get no response unless another daemon leads the site. Check `systemctl status provision` and its log. If it runs, query its /healthz from the Prometheus host: the cause can be a firewall, a certificate or a changed read token.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiondown
   - alert: ProvisionNoLeader
     expr: max by (site) (provision_site_leader) == 0
@@ -19,8 +19,8 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: 'No controller leads the site {{ $labels.site }}'
-      description: 'No controller serves DHCP, TFTP or HTTP at the site, and no run makes progress. With the read token, /readyz of each controller says why. Usually another process is using a port of the boot services (67, 69, 8080), the state is unavailable, or the inventory could not be loaded at startup.'
+      summary: 'No daemon leads the site {{ $labels.site }}'
+      description: 'No daemon serves DHCP, TFTP or HTTP at the site, and no job makes progress. With the read token, /readyz of each daemon says why. Usually another process is using a port of the boot services (67, 69, 8080), the state is unavailable, or the inventory could not be loaded at startup.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnoleader
   - alert: ProvisionTwoLeaders
     expr: sum by (site) (provision_site_leader) > 1
@@ -28,8 +28,8 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: '{{ $value }} controllers lead the site {{ $labels.site }}'
-      description: 'The controllers use different states, or the same state under two names, so they do not know of each other. Stop one, and give both the same `state`. If they belong to two sites, give them different names in `site`.'
+      summary: '{{ $value }} daemons lead the site {{ $labels.site }}'
+      description: 'The daemons use different states, or the same state under two names, so they do not know of each other. Stop one, and give both the same `state`. If they belong to two sites, give them different names in `site`.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiontwoleaders
   - alert: ProvisionStateUnreachable
     expr: provision_state_reachable == 0
@@ -38,7 +38,7 @@ groups:
       severity: critical
     annotations:
       summary: '{{ $labels.instance }} cannot reach its state'
-      description: 'The controller starts no new work, and resumes automatically when etcd responds again. Check `etcdctl endpoint status` and the network to etcd.'
+      description: 'The daemon starts no new work, and resumes automatically when etcd responds again. Check `etcdctl endpoint status` and the network to etcd.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionstateunreachable
 - name: provision-inventory
   rules:
@@ -105,7 +105,7 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $labels.instance }} is not probing its nodes'
-      description: 'No probe of the nodes has finished since the controller became leader, so an outage would raise no alert. Its log has the cause.'
+      description: 'No probe of the nodes has finished since the daemon became leader, so an outage would raise no alert. Its log has the cause.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionprobesfail
   - alert: ProvisionNodesFailed
     expr: max by (cluster) (provision_nodes{state="Failed"}) > 0
@@ -241,7 +241,7 @@ groups:
       severity: warning
     annotations:
       summary: 'The boot file cache on {{ $labels.instance }} is nearly full'
-      description: 'A boot file that does not fit is not fetched, and no run that needs it starts. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
+      description: 'A boot file that does not fit is not fetched, and no job that needs it starts. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetcachenearlyfull
   - alert: ProvisionAssetDownloadsFail
     expr: increase(provision_assets_downloads_total{outcome="failed"}[30m]) > 0
@@ -250,7 +250,7 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $labels.instance }} cannot download boot files'
-      description: 'Runs that need these boot files stop before they touch a machine. The log has the reason. If the Image Factory cannot be reached, use `provision assets pull` on another host and `provision assets import` here.'
+      description: 'Jobs that need these boot files stop before they touch a machine. The log has the reason. If the Image Factory cannot be reached, use `provision assets pull` on another host and `provision assets import` here.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetdownloadsfail
 - name: provision-webhooks
   rules:

@@ -20,7 +20,7 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: 'The daemon on 10.0.0.10:9090 cannot be scraped'
-        description: 'The daemon is down, or Prometheus cannot read it. Running machines are not affected, but booting machines get no response unless another controller leads the site. Check `systemctl status provision` and its log. If it runs, query its /healthz from the Prometheus host: the cause can be a firewall, a certificate or a changed read token.'
+        description: 'The daemon is down, or Prometheus cannot read it. Running machines are not affected, but booting machines get no response unless another daemon leads the site. Check `systemctl status provision` and its log. If it runs, query its /healthz from the Prometheus host: the cause can be a firewall, a certificate or a changed read token.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiondown'
 - name: a daemon that is started anew
   interval: 1m
@@ -129,12 +129,12 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '10.0.0.10:9090 is not probing its nodes'
-        description: 'No probe of the nodes has finished since the controller became leader, so an outage would raise no alert. Its log has the cause.'
+        description: 'No probe of the nodes has finished since the daemon became leader, so an outage would raise no alert. Its log has the cause.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionprobesfail'
   - eval_time: 11m
     alertname: ProvisionProbesFail
     exp_alerts: []
-- name: a site whose controllers all stand by
+- name: a site whose daemons all stand by
   interval: 1m
   input_series:
   - series: 'provision_site_leader{site="paris",instance="10.0.0.10:9090",job="provision"}'
@@ -149,8 +149,8 @@ tests:
         severity: 'critical'
         site: 'paris'
       exp_annotations:
-        summary: 'No controller leads the site paris'
-        description: 'No controller serves DHCP, TFTP or HTTP at the site, and no run makes progress. With the read token, /readyz of each controller says why. Usually another process is using a port of the boot services (67, 69, 8080), the state is unavailable, or the inventory could not be loaded at startup.'
+        summary: 'No daemon leads the site paris'
+        description: 'No daemon serves DHCP, TFTP or HTTP at the site, and no job makes progress. With the read token, /readyz of each daemon says why. Usually another process is using a port of the boot services (67, 69, 8080), the state is unavailable, or the inventory could not be loaded at startup.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnoleader'
 - name: a standby that takes over
   interval: 1m
@@ -163,7 +163,7 @@ tests:
   - eval_time: 10m
     alertname: ProvisionNoLeader
     exp_alerts: []
-- name: two controllers that both lead
+- name: two daemons that both lead
   interval: 1m
   input_series:
   - series: 'provision_site_leader{site="paris",instance="10.0.0.10:9090",job="provision"}'
@@ -178,8 +178,8 @@ tests:
         severity: 'critical'
         site: 'paris'
       exp_annotations:
-        summary: '2 controllers lead the site paris'
-        description: 'The controllers use different states, or the same state under two names, so they do not know of each other. Stop one, and give both the same `state`. If they belong to two sites, give them different names in `site`.'
+        summary: '2 daemons lead the site paris'
+        description: 'The daemons use different states, or the same state under two names, so they do not know of each other. Stop one, and give both the same `state`. If they belong to two sites, give them different names in `site`.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisiontwoleaders'
 - name: leaders of two sites
   interval: 1m
@@ -192,7 +192,7 @@ tests:
   - eval_time: 10m
     alertname: ProvisionTwoLeaders
     exp_alerts: []
-- name: a controller that is cut off from etcd
+- name: a daemon that is cut off from etcd
   interval: 1m
   input_series:
   - series: 'provision_state_reachable{instance="10.0.0.10:9090",job="provision"}'
@@ -207,7 +207,7 @@ tests:
         severity: 'critical'
       exp_annotations:
         summary: '10.0.0.10:9090 cannot reach its state'
-        description: 'The controller starts no new work, and resumes automatically when etcd responds again. Check `etcdctl endpoint status` and the network to etcd.'
+        description: 'The daemon starts no new work, and resumes automatically when etcd responds again. Check `etcdctl endpoint status` and the network to etcd.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionstateunreachable'
 - name: a state that is reached
   interval: 1m
@@ -283,7 +283,7 @@ tests:
   - eval_time: 20m
     alertname: ProvisionInventoryRefused
     exp_alerts: []
-- name: nodes that failed, as two controllers tell of them
+- name: nodes that failed, as two daemons tell of them
   interval: 1m
   input_series:
   - series: 'provision_nodes{cluster="prod",state="Failed",instance="10.0.0.10:9090",job="provision"}'
@@ -542,7 +542,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: 'The boot file cache on 10.0.0.10:9090 is nearly full'
-        description: 'A boot file that does not fit is not fetched, and no run that needs it starts. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
+        description: 'A boot file that does not fit is not fetched, and no job that needs it starts. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetcachenearlyfull'
 - name: a disk that is nearly full
   interval: 1m
@@ -563,7 +563,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: 'The boot file cache on 10.0.0.10:9090 is nearly full'
-        description: 'A boot file that does not fit is not fetched, and no run that needs it starts. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
+        description: 'A boot file that does not fit is not fetched, and no job that needs it starts. `provision assets prune --unused-for 720h` keeps the files that were used in the last 30 days. You can also raise `assets.quota`, or move `assets.cache` to another disk.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetcachenearlyfull'
 - name: a cache without a quota and a disk with room
   interval: 1m
@@ -594,7 +594,7 @@ tests:
         severity: 'warning'
       exp_annotations:
         summary: '10.0.0.10:9090 cannot download boot files'
-        description: 'Runs that need these boot files stop before they touch a machine. The log has the reason. If the Image Factory cannot be reached, use `provision assets pull` on another host and `provision assets import` here.'
+        description: 'Jobs that need these boot files stop before they touch a machine. The log has the reason. If the Image Factory cannot be reached, use `provision assets pull` on another host and `provision assets import` here.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionassetdownloadsfail'
 - name: downloads that nobody waits for
   interval: 1m

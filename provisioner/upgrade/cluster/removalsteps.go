@@ -52,7 +52,7 @@ func (r *Removal) steps(s situation) []removalStep {
 		removalStep
 	}{
 		{s.drains(), removalStep{"cordon and drain " + name, nil}},
-		{true, removalStep{"hold its machine, so that no other run touches it", r.hold}},
+		{true, removalStep{"hold its machine, so that no other job touches it", r.hold}},
 		{len(s.disks.before.Disks) > 0, r.wipeStep(s.disks.before)},
 		// This comes before the pods start on other nodes, because a machine that seems dead may still write to their volumes.
 		{fences && !s.Manual(), removalStep{off, r.switchOff}},

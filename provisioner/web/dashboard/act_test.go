@@ -36,7 +36,7 @@ func TestFormsDoWhatTheySay(t *testing.T) {
 		t.Errorf("the hold (-want +got):\n%s", diff)
 	}
 	// The next page shows the hold, even if the previous snapshot is still fresh.
-	if said := words(p.get("/nodes/k8s-prod/node-01?done=held")); !strings.Contains(said, "Held. No run touches this node") || !strings.Contains(said, "on hold a new disk by token") {
+	if said := words(p.get("/nodes/k8s-prod/node-01?done=held")); !strings.Contains(said, "Held. No job touches this node") || !strings.Contains(said, "on hold a new disk by token") {
 		t.Errorf("the page after a hold says: %s", said)
 	}
 	if said := words(p.get("/")); !strings.Contains(said, "provision release node-01 --cluster k8s-prod") {
@@ -94,7 +94,7 @@ func TestFormsThatCannotBeMeantAreRefused(t *testing.T) {
 		{"a hold with a novel", "/nodes/k8s-prod/node-01/hold", "reason=" + strings.Repeat("a", 501), 400, "too long"},
 		{"a form of a megabyte", "/nodes/k8s-prod/node-01/hold", "reason=" + strings.Repeat("a", 1<<20), 400, "invalid form"},
 		{"a release of what nobody holds", "/nodes/k8s-prod/node-01/release", "", 404, "k8s-prod/node-01 is not on hold"},
-		{"a stop of what is no run", "/runs/none/stop", "", 404, "not in progress"},
+		{"a stop of what is no job", "/runs/none/stop", "", 404, "not in progress"},
 		{"a form for no address", "/nodes", "", 405, "accept forms"},
 	} {
 		response, body := p.do(http.MethodPost, tc.path, tc.form)

@@ -22,8 +22,8 @@ type formHandler func(r *http.Request, v Viewer) (next string, err error)
 // notices are the messages after a form, by the parameter done of the page's URL. The URL contains
 // only this key, so that a link cannot put its own text on the page.
 var notices = map[string]string{
-	"held":        "Held. No run touches this node's power until it is released.",
-	"released":    "Released. Runs may work on this node again.",
+	"held":        "Held. No job touches this node's power until it is released.",
+	"released":    "Released. Jobs may work on this node again.",
 	"stopped":     "Stopped. The cluster's page shows how to continue the job.",
 	"interrupted": "Stopped. To continue, run the same command again.",
 	"resumed":     "Resumed.",
@@ -92,7 +92,7 @@ func (s *site) stop(r *http.Request, _ Viewer) (string, error) {
 	case err != nil:
 		return "", err
 	case !job.Active:
-		return "", web.NotFound("this run is not in progress")
+		return "", web.NotFound("this job is not in progress")
 	}
 	notice := "interrupted"
 	if job.Upgrade {

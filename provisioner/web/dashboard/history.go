@@ -48,7 +48,7 @@ func (s *site) past(r *http.Request, job web.Job, v Viewer) (page, error) {
 	run := job.Past
 	log, err := readRunLog(r.Context(), s.opts.Control, run)
 	d := pastData{pastRow{Past: run}, log, job.Active && v.MayAct}
-	p := page{title: "Run " + run.ID, section: "runs", template: "past", data: d, cluster: run.Cluster, slow: true}
+	p := page{title: "Job " + run.ID, section: "runs", template: "past", data: d, cluster: run.Cluster, slow: true}
 	if run.Outcome == store.PastRunning || isLive(r) { // a page that saw it running also gets its end
 		p.parts = []part{{template: "past-state", data: d}, {template: "past-nodes", data: d}, {template: "run-events", data: log}}
 	}

@@ -61,7 +61,7 @@ func TestThePageOfARunSaysWhichEventsItLacks(t *testing.T) {
 	}
 	p := serve(t, data, nil)
 	p.says("/runs/u1-k8s-prod", "3 earlier events")
-	p.says("/runs/u2-k8s-prod", "no events of this run")
+	p.says("/runs/u2-k8s-prod", "no events of this job")
 	p.says("/runs/20261130T203112Z-k8s-prod", "4f2a9c1 Add rack 12")
 }
 

@@ -78,7 +78,7 @@ func (n nodeRow) stateNeed(now *snapshot) need {
 			Remedy: "install one, with the kubeconfig of `provision cluster kubeconfig`; the command then follows the nodes to Ready",
 		}
 	case n.leftByItsRun(now):
-		return need{Kind: needHeld, Cause: "the run was stopped before these nodes were done", Remedy: "resume the run", Places: n.with(n.retry(now))}
+		return need{Kind: needHeld, Cause: "the job was stopped before these nodes were done", Remedy: "resume the job", Places: n.with(n.retry(now))}
 	case install.AsksPerson(*r):
 		return need{Kind: needPerson, Cause: "no BMC can power the machine on", Remedy: r.Message, Places: n.with(action{})}
 	case n.Late():
@@ -136,7 +136,7 @@ func (l *needList) addRuns(now *snapshot, c commands) {
 	for _, r := range now.runs {
 		if r.Error != "" && !r.Stopped && !now.installs(r.Cluster) {
 			l.add(need{
-				Kind: needStopped, Cause: "the run of " + r.Cluster + " ended early", Detail: r.Error, Link: runURL(r.ID), More: "The run",
+				Kind: needStopped, Cause: "the job of " + r.Cluster + " ended early", Detail: r.Error, Link: runURL(r.ID), More: "The job",
 				Places: []place{{Cluster: r.Cluster, Command: c.forNodes(action{verb: advice.Plan, until: r.Until}, r.Cluster, nil)}},
 			})
 		}

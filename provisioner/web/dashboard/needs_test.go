@@ -105,9 +105,9 @@ func TestNodesThatWaitForAPersonAreListed(t *testing.T) {
 	data := prod(asking, forsaken, store.Node{Name: "n3", State: "Installed", Step: "no-network"})
 	data.Runs = []web.RunInfo{{ID: "r2", Cluster: "prod"}, {ID: "r1", Cluster: "prod", Finished: moment, Stopped: true, Error: "interrupted"}}
 	p := serve(t, data, nil)
-	p.needs([]string{"Action required no BMC can power the machine on", "Action required the cluster has no CNI", "Held the run was stopped before these nodes were done"},
+	p.needs([]string{"Action required no BMC can power the machine on", "Action required the cluster has no CNI", "Held the job was stopped before these nodes were done"},
 		[]string{"provision install --cluster prod --node n3", "provision install --cluster prod --node n2"})
-	p.says("/", asking.Message, "after the run:")
+	p.says("/", asking.Message, "after the job:")
 }
 
 func TestAHoldIsShownOnce(t *testing.T) {

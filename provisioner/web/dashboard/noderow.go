@@ -63,9 +63,9 @@ func (n nodeRow) Message() string {
 	case n.Record != nil:
 		return cmp.Or(n.Record.Error, n.Record.Message)
 	case n.Inventory != nil && n.Inventory.Install:
-		return "marked install: true; no run has worked on it"
+		return "marked install: true; no job has worked on it"
 	}
-	return "no run has worked on it"
+	return "no job has worked on it"
 }
 
 // Cause returns in a few words why the node failed or is held. Otherwise it is empty.

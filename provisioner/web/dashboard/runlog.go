@@ -30,7 +30,7 @@ type runLog struct {
 	Static bool
 }
 
-var errRunEnded = errors.New("the events of the run have ended")
+var errRunEnded = errors.New("the events of the job have ended")
 
 func readRunLog(ctx context.Context, c Controller, run store.Past) (log runLog, err error) {
 	log.Kind = run.Kind

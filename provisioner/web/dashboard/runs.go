@@ -119,7 +119,7 @@ func (s *site) runs(now *snapshot, r *http.Request, _ Viewer) (page, error) {
 		History []pastRow
 	}{rows, past}
 	parts := []part{rowsOf("run-rows", rows, "run-row", rows), {template: "history", data: past}}
-	return page{title: "Runs", section: "runs", template: "runs", data: data, parts: parts}, err
+	return page{title: "Jobs", section: "runs", template: "runs", data: data, parts: parts}, err
 }
 
 // runData is the data of the page of a run or an upgrade.
@@ -150,7 +150,7 @@ func (s *site) run(now *snapshot, r *http.Request, v Viewer) (page, error) {
 	} else if past.ID != "" {
 		return s.past(r, past, v)
 	} else {
-		return page{}, web.NotFound("There is no run %s. The history keeps the latest fifty of each cluster.", clip(id, maxText))
+		return page{}, web.NotFound("There is no job %s. The history keeps the latest fifty of each cluster.", clip(id, maxText))
 	}
 	d.By = cmp.Or(past.By, d.By) // the daemon only knows who asked this process
 	if past.Outcome == store.PastFailed && !d.Stoppable {
@@ -168,7 +168,7 @@ func (s *site) run(now *snapshot, r *http.Request, v Viewer) (page, error) {
 	} else {
 		parts = append(parts, rowsOf("node-rows", d.Nodes, "node-row", d.Nodes), part{template: "run-more", data: d})
 	}
-	return page{title: "Run " + d.ID, section: "runs", template: "run", data: d, cluster: d.Cluster, parts: parts}, nil
+	return page{title: "Job " + d.ID, section: "runs", template: "run", data: d, cluster: d.Cluster, parts: parts}, nil
 }
 
 // fill adds the nodes of a run, as they were at its end, or as they are now if it is active.

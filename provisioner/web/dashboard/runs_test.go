@@ -32,7 +32,7 @@ func TestARunWithFailedNodesDoesNotLookLikeAGoodOne(t *testing.T) {
 				}
 			}
 			if body := p.get("/runs/r1"); !strings.Contains(body, "<dd>1 min 21 s</dd>") || strings.Contains(body, `href="/clusters/k8s-prod?show=failed"`) != (len(tt.summary.Failed) > 0) {
-				t.Errorf("the page of the run: %s", body)
+				t.Errorf("the page of the job: %s", body)
 			}
 		})
 	}

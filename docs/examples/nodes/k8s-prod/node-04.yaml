@@ -1,4 +1,4 @@
-# This node is not marked for installation. A run never power cycles it, and it boots from
+# This node is not marked for installation. A job never power cycles it, and it boots from
 # disk.
 serial: S123456X0000001
 boardSerial: ZM123S000004
