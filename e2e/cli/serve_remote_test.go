@@ -67,7 +67,7 @@ func TestTheDaemonIsUsedFromAnotherHost(t *testing.T) {
 	as(s.admin, "hold", "node-[02]", "--cluster", "demo", "--reason", "a disk is changed").says(t, exitDone, "node-02 is held")
 	as(s.admin, "hold", "node-09", "--cluster", "demo", "--reason", "none").says(t, exitUsage, "no node node-09 in cluster demo")
 	as(s.reader, "hold").says(t, exitDone, "a disk is changed", "token")
-	as(s.admin, "stop", "--cluster", "demo").says(t, exitUsage, "no run of demo")
+	as(s.admin, "stop", "--cluster", "demo").says(t, exitUsage, "no job of demo")
 
 	r := as(s.admin, "--cluster", "demo", "--yes", "-o", "json")
 	want := map[string]string{"node-01": "Maintenance", "node-02": "Held"}

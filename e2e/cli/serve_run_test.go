@@ -147,7 +147,7 @@ func TestARunOutlivesWhoBeganItAndIsStoppedAndCarriedOn(t *testing.T) {
 		runs := d.runs()
 		return len(runs) == 1 && runs[0].Stopped && !runs[0].Finished.IsZero()
 	})
-	provision(t, "stop", "--config", f.ConfigFile(), "--cluster", "demo").says(t, exitUsage, "no run of demo")
+	provision(t, "stop", "--config", f.ConfigFile(), "--cluster", "demo").says(t, exitUsage, "no job of demo")
 
 	again := startProcess(t, f)
 	last := again.resumeUntilUp(resume)

@@ -50,5 +50,5 @@ func (d *Daemon) Stop(ctx context.Context, cluster string) (err error) {
 			return err
 		}
 	}
-	return web.NotFound("no run of %s is active", cluster)
+	return web.NotFound("no job of %s is active", cluster)
 }

@@ -63,6 +63,8 @@ type Cluster struct {
 	admin    clients.Talos
 	observer *observation.Observer
 	pending  pending.Book
+	// checkedBy is the control plane that was last asked for Talos' health check.
+	checkedBy string
 	// peers is the whole inventory, and omitted are the cluster's nodes that it was not opened with.
 	peers, omitted []inventory.Node
 	// objects lists the Nodes at most once after each observation.

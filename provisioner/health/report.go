@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -54,7 +55,10 @@ func (r *Cluster) Report(c Check, nodes []Node) Report {
 		Unmanaged: r.unmanaged, Drifted: len(r.unmanaged) > 0 || slices.ContainsFunc(nodes, func(n Node) bool { return len(n.Drift) > 0 }),
 	}
 	if !c.Passed && r.Status() != Unhealthy {
-		f := Finding{Code: "health", Status: Unhealthy, Text: c.Error, Hint: "`talosctl health` repeats this check"}
+		f := Finding{Code: "health", Status: Unhealthy, Text: c.Error}
+		if r.checkedBy != "" {
+			f.Hint = advice.Talosctl("health").For(advice.Subject{Host: r.checkedBy}) + " repeats this check"
+		}
 		if r.unchecked {
 			f.Status = Unknown
 		}
@@ -90,6 +94,7 @@ func (r *Cluster) Check(ctx context.Context, timeout time.Duration, progress fun
 	}
 	var unhealthy error // it is a result, so no other node is asked
 	err := r.askControlPlane(ctx, func(host string) error {
+		r.checkedBy = host
 		err := r.admin.Health(ctx, host, request, func(line string) {
 			c.Messages = append(c.Messages, line)
 			progress(line)

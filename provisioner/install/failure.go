@@ -109,7 +109,7 @@ var hints = map[Cause]string{
 	CauseInstalledDiffers:  "make machine.install.image match talosVersion and schematicID in the inventory, then pass the node to --reinstall",
 	CauseEtcd:              "check the cluster's etcd: `talosctl etcd status` on each control plane; then retry",
 	CauseBootstrap:         "etcd is bootstrapped once every control plane of the inventory responds and its etcd is waiting for it: fix the problem above, then retry",
-	CauseNotReady:          "check `talosctl health` and the node's kubelet log; retry to keep waiting, which does not reinstall the node",
+	CauseNotReady:          "check `provision cluster health` and the node's kubelet log; retry to keep waiting, which does not reinstall the node",
 	CauseHeld:              "release it when the machine may be changed again",
 	CauseTooManyFailures:   "repair the nodes that failed, or raise --max-failures, then retry: the others were not touched",
 	CauseBudget:            "find out why it keeps failing before raising budgets.attempts",
@@ -145,6 +145,7 @@ func (f *Failure) Advice() string { return cmp.Or(f.Hint, f.bmcHint(), hints[f.C
 var nodeHints = map[Cause]advice.Hint{
 	CauseInstallDisk:  advice.Format("%s; %s shows the disks", advice.Text(hints[CauseInstallDisk]), advice.Describe.OnNode()),
 	CauseHeld:         advice.Format("release it with %s", advice.Release.OnNode()),
+	CauseNotReady:     advice.Format("check %s and the node's kubelet log; retry to keep waiting, which does not reinstall the node", advice.Health.OnCluster()),
 	CauseBusy:         advice.Format("wait for it to finish, or stop it with %s", advice.Stop.OnCluster()),
 	CauseIdentity:     advice.Format("fix the serials in the inventory or the cabling, then run %s again", advice.Plan.OnCluster()),
 	CauseOverrideKept: advice.Format("clear it with %s; if it comes back, check the boot options in the BMC web UI and the BMC firmware version", advice.BootClear.OnNode()),

@@ -156,7 +156,8 @@ func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 	case errors.Is(err, talos.ErrNotSupported):
 		return r.skipHealth("skipping Talos' health check, which " + host + " does not offer")
 	case err != nil:
-		return []Finding{Find(CodeHealth, "", "Talos' health check fails%s", strings.TrimPrefix(": "+err.Error(), ": "+talos.ErrUnhealthy.Error()))}
+		f := Find(CodeHealth, "", "Talos' health check fails%s", strings.TrimPrefix(": "+err.Error(), ": "+talos.ErrUnhealthy.Error()))
+		return []Finding{f.About(r.o.Cluster, host)}
 	case request.OtherNodes:
 		return r.skipHealth("skipping the Kubernetes part of Talos' health check, because Kubernetes and the inventory have different nodes")
 	}
