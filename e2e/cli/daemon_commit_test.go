@@ -68,6 +68,10 @@ func TestI26ACommandWithTheDaemonsSettingsUsesItsCommitAndItsPassword(t *testing
 	for _, command := range []string{"bmc power status", "status"} {
 		unpulled.apart(nil, append(strings.Fields(command), "--cluster", "demo", "--config", settings)...).says(t, exitDone, "git pull")
 	}
+	unpulled.apart(nil, "resume", "--cluster", "demo", "--config", settings).says(t, exitRefused, "git pull")
+	unpulled.apart(nil, "hold", "node-01", "--reason", "repair", "--cluster", "demo", "--config", settings).says(t, exitDone)
+	clitest.RunGit(t, unpulled.dir, "pull", "-q")
+	unpulled.apart(nil, "resume", "--cluster", "demo", "--config", settings).says(t, exitDone)
 }
 
 func TestI26ALaptopWithOnlyTheTokenGetsHealthAndPowerAndCanPasteFromTheDashboard(t *testing.T) {

@@ -160,6 +160,8 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 		verdict += ", but out of sync"
 	case report.Drifted:
 		verdict += " and out of sync"
+	case report.Healthy && a.cloneIsStale.Load():
+		verdict += ", and only in sync with your outdated clone"
 	case report.Healthy:
 		verdict += " and in sync"
 	}

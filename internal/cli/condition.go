@@ -17,6 +17,9 @@ import (
 func (s *session) conditions(ctx context.Context, d client, cluster string) ([]web.Condition, error) {
 	all, err := d.Conditions(ctx, cluster)
 	for i := range all {
+		if d.own() && s.cloneIsStale.Load() { // the remedies would follow from outdated files
+			all[i] = adviseOnlyPull(all[i])
+		}
 		elsewhere := s.describePowerOnAtDaemon(all[i])
 		all[i] = all[i].Via(s.flags.location()...)
 		if !s.asJSON {

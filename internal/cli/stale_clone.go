@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
@@ -10,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/setup/checkout"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // warnOfStaleClone is for commands that work by themselves beside a daemon. They must not depend on its answer.
@@ -76,4 +78,15 @@ func readLastCommit(c *settings.File) string {
 		return ""
 	}
 	return hash
+}
+
+// adviseOnlyPull replaces the remedies of a condition.
+func adviseOnlyPull(c web.Condition) web.Condition {
+	c.Blockers = slices.Clone(c.Blockers)
+	for i := range c.Blockers {
+		c.Blockers[i].Hint = ""
+		c.Blockers[i].Command = "git pull"
+		c.Next = "git pull"
+	}
+	return c
 }

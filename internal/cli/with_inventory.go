@@ -20,6 +20,8 @@ func (s *session) withInventory(ctx context.Context, n need, command func(contex
 			s.judged, err = s.chooseInventory(ctx, d.remote, n)
 		case s.flags.dryRun:
 			s.judged = s.tellFolder()
+		case s.cloneIsStale.Load(): // the daemon is down, and would have refused this clone
+			err = s.checkAgreement(web.InventoryInfo{}, localDifference{text: "lacks the daemon's last commit", remedy: "run `git pull`"})
 		}
 		if err != nil {
 			return err
@@ -69,7 +71,7 @@ func (s *session) chooseInventory(ctx context.Context, remote *web.Client, n nee
 
 // checkAgreement refuses a job that would follow another inventory than its operator means.
 func (s *session) checkAgreement(info web.InventoryInfo, difference localDifference) error {
-	const emergency = "\nIn an emergency, --ignore-controller uses the inventory that the daemon has."
+	const emergency = "\nIn an emergency, --ignore-controller uses the inventory that the daemon has, or your files if it is down."
 	isChecked := !s.flags.dryRun && !s.flags.ignoreController
 	if err := condition.RefuseRejected(info); err != nil && isChecked {
 		return &statusError{exitRefused, err.Error() + emergency}
