@@ -1,11 +1,12 @@
 package dashboard
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/web"
-	"slices"
-	"strings"
 )
 
 // commands writes the command lines that the pages propose. Its value is the flags that lead to this daemon.
