@@ -62,6 +62,8 @@ type Config struct {
 	// Releases are the versions that have installers and that the factory lists. If it is empty,
 	// every version has an installer, and there is no list.
 	Releases []string
+	// Extensions are the official extensions of every version, such as siderolabs/zfs. If it is empty, the factory lists none, and builds any.
+	Extensions []string
 	// RegisterSchematics makes the factory lack every schematic but VanillaSchematic until it is registered.
 	RegisterSchematics bool
 	// Network is a /16 of 127.0.0.0/8 for all addresses of the fleet, by default 127.80.0.0/16.

@@ -12,12 +12,14 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/talos-provision/provision/e2e/firmware"
+	"github.com/talos-provision/provision/inventory/schematic"
 )
 
 // factory is a local Image Factory. It serves a file for every schematic, version and architecture,
@@ -26,6 +28,8 @@ type factory struct {
 	server *http.Server
 	url    string
 	size   int
+	// extensions are those of Config.
+	extensions []string
 	// bootFile is nil if the files are stand-ins.
 	bootFile func(version, name string) ([]byte, error)
 
@@ -46,7 +50,7 @@ func startFactory(ctx context.Context, address netip.Addr, config Config) (*fact
 	if err != nil {
 		return nil, fmt.Errorf("start the local image factory: %w", err)
 	}
-	f := &factory{url: "http://" + listener.Addr().String(), size: config.ImageSize, versions: map[string]image{}, texts: map[string]string{}}
+	f := &factory{url: "http://" + listener.Addr().String(), size: config.ImageSize, extensions: config.Extensions, versions: map[string]image{}, texts: map[string]string{}}
 	if config.Rack != nil {
 		f.bootFile = config.Rack.BootFile
 	}
@@ -64,6 +68,7 @@ func startFactory(ctx context.Context, address netip.Addr, config Config) (*fact
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(config.Releases)
 	})
+	mux.HandleFunc("GET /version/{version}/extensions/official", f.listExtensions)
 	f.server = &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	go func() { _ = f.server.Serve(listener) }() // ends with close
 	return f, nil
@@ -89,6 +94,36 @@ func (f *factory) register(w http.ResponseWriter, r *http.Request) {
 	_, _ = fmt.Fprintf(w, `{"id": %q}`, id)
 }
 
+// listExtensions answers as in docs/api.md of siderolabs/image-factory.
+func (f *factory) listExtensions(w http.ResponseWriter, r *http.Request) {
+	if len(f.extensions) == 0 {
+		http.NotFound(w, r)
+		return
+	}
+	type extension struct {
+		Name string `json:"name"`
+		Ref  string `json:"ref"`
+	}
+	list := make([]extension, 0, len(f.extensions))
+	for _, name := range f.extensions {
+		list = append(list, extension{Name: name, Ref: "registry.example/" + name + ":" + r.PathValue("version")})
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(list)
+}
+
+// buildError returns why the images of a schematic get a 400. The Image Factory only looks for its extensions when it
+// builds one (siderolabs/image-factory, EnhanceFromSchematic in internal/profile/profile.go).
+func (f *factory) buildError(id, version string) error {
+	parsed, _ := schematic.Parse([]byte(f.text(id))) // an unknown schematic has no extensions
+	for _, name := range parsed.Customization.SystemExtensions.OfficialExtensions {
+		if len(f.extensions) > 0 && !slices.Contains(f.extensions, name) {
+			return fmt.Errorf("official extension %q is not available for Talos version %s", name, version)
+		}
+	}
+	return nil
+}
+
 func (f *factory) has(schematic string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -105,6 +140,10 @@ func (f *factory) serve(w http.ResponseWriter, r *http.Request) {
 	content, err := f.content(r.PathValue("schematic"), r.PathValue("version"), r.PathValue("name"))
 	if err != nil || !f.has(r.PathValue("schematic")) {
 		http.NotFound(w, r)
+		return
+	}
+	if err := f.buildError(r.PathValue("schematic"), r.PathValue("version")); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
 	digest := sha256.Sum256(content)

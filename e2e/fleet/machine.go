@@ -72,6 +72,8 @@ type Machine struct {
 	// Faults are the faults of Talos, such as an installation that hangs or installs another
 	// version, or a node that never becomes ready.
 	Faults talosnode.Faults
+	// DisklessVersion is a version of Talos that lacks the driver of the machine's disks, and so starts in maintenance mode.
+	DisklessVersion string
 	// WriteZeroes, if set, is called when Talos has overwritten half of a disk. It may take its time, or fail the wipe.
 	WriteZeroes func(ctx context.Context, device string) error
 	// OS, if set, replaces the emulated Talos.
@@ -102,6 +104,8 @@ type Machine struct {
 	firewall  talosnode.Firewall
 	unplugged atomic.Bool // from the boot services
 	runsOther atomic.Bool // its last boot started another system
+	// choosesPrevious means that a person waits at the boot menu of its disk.
+	choosesPrevious atomic.Bool
 	// post, kernel and etcdPull are where a test can pause a boot, and installer an upgrade.
 	post, kernel, etcdPull, installer gate
 	progress                          atomic.Int32 // a redfishtest.Progress

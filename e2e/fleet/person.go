@@ -14,6 +14,13 @@ func (m *Machine) BootByHand() {
 	m.power(redfishtest.SelfTest, func(life context.Context) { m.live(life, redfishtest.Boot{Target: "Pxe"}) })
 }
 
+// BootPreviousEntry is a person who power cycles the machine, and selects the other entry in the boot menu of its disk.
+func (m *Machine) BootPreviousEntry() {
+	m.unplug()
+	m.choosesPrevious.Store(true)
+	m.power(redfishtest.SelfTest, func(life context.Context) { m.live(life, redfishtest.Boot{}) })
+}
+
 // Attend is an impatient person, who does not wait to be asked. The person switches the machine on, and boots
 // it from the network again whenever it has found nothing to start.
 func (m *Machine) Attend() {

@@ -24,6 +24,11 @@ func (m *Machine) runTalos(ctx context.Context, booted Booted) bootEnd {
 	}
 	ends := make(chan bootEnd, 1)
 	config := m.inContainer(m.talosConfig(booted))
+	config.PreviousEntry = m.choosesPrevious.Swap(false)
+	if disk := m.Disk.State(); config.FromDisk && disk.Version == m.DisklessVersion {
+		config.Version, config.Schematic, config.Cmdline = disk.Version, disk.Schematic, disk.Cmdline
+		config.FromDisk, config.Disk, config.Devices = false, nil, nil
+	}
 	config.Reboot = func() { ends <- endsInReset }
 	config.Kexec = func() { ends <- endsInKexec }
 	config.PowerOff = func() {
@@ -60,7 +65,7 @@ func (m *Machine) talosConfig(booted Booted) talosnode.Config {
 		Disk: m.Disk, FromDisk: booted.Source == "disk", Clusters: &m.fleet.clusters,
 		InstallTime: m.fleet.config.InstallTime, ReadyTime: m.fleet.config.ReadyTime, Lags: m.fleet.config.Lags,
 		SecureBoot: m.SecureBoot, GRUB: m.Platform == "pcbios", Releases: m.fleet.config.Releases, NodeObjects: m.fleet.config.Kubernetes,
-		HasSchematic: m.fleet.factory.has, SchematicText: m.fleet.factory.text, Faults: m.Faults, OnApply: m.ledger.configured, OnRequest: m.requested, Log: m.log,
+		HasSchematic: m.fleet.factory.has, SchematicText: m.fleet.factory.text, BuildError: m.fleet.factory.buildError, Faults: m.Faults, OnApply: m.ledger.configured, OnRequest: m.requested, Log: m.log,
 		OnWipe: m.ledger.wiped, Firewall: &m.firewall, PullEtcd: func(ctx context.Context) error { return m.etcdPull.pass(ctx, 0) },
 		WriteZeroes: m.WriteZeroes, RunInstaller: m.runInstaller, CSRApprover: m.fleet.config.CSRApprover, StartAPIServer: m.apiServerStarter(),
 	}

@@ -11,15 +11,14 @@ import (
 // maintenance mode and a configured node. It returns nil if the node halts or cannot be reached.
 func (n *Node) boot() (*system, error) {
 	s := &system{node: n, version: n.cfg.Version, schematic: n.cfg.Schematic, args: argsOf(n.cfg.Cmdline)}
+	disk := n.cfg.selectedSlot()
 	if n.cfg.FromDisk {
-		disk := n.cfg.Disk.State()
-		s.version, s.schematic, s.args = disk.Version, disk.Schematic, argsOf(disk.Cmdline+" "+n.cfg.SchematicArgs)
+		s.version, s.schematic, s.args = disk.Version, disk.Schematic, argsOf(disk.Cmdline+" "+n.cfg.imageArgs(disk))
 	}
 	var err error
 	if s.act, err = behaviourOf(s.version); err != nil {
 		return nil, fmt.Errorf("booting an emulated Talos node: %w", err)
 	}
-	disk := n.cfg.Disk.State()
 	s.entry, s.unproven = disk.defaultEntry(n.cfg.GRUB), disk.Unproven
 	if !n.cfg.FromDisk && disk.Installed() && s.args.halts() {
 		n.log.Info("emulated Talos node halts: Talos is already installed to disk but booted from another media and talos.halt_if_installed kernel parameter is set",

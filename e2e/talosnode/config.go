@@ -119,6 +119,10 @@ type Config struct {
 	HasSchematic func(id string) bool
 	// SchematicText returns the content of a schematic, or "". It may be nil.
 	SchematicText func(id string) string
+	// BuildError, if set, says why the Image Factory answers 400 for an installer.
+	BuildError func(schematic, version string) error
+	// PreviousEntry means that a person has selected the other entry in the boot menu of the disk. The default stays.
+	PreviousEntry bool
 	// Faults are the faults of the node.
 	Faults Faults
 
@@ -184,6 +188,14 @@ type Faults struct {
 	// BrokenVersion is a version that installs, and fails on every boot from the disk after it has
 	// loaded META. Talos rolls back once. If the other slot fails too, the port stays closed.
 	BrokenVersion string
+	// UnbootableVersion is a version whose kernel panics on this machine, from the disk or the network. Nothing rolls that back.
+	UnbootableVersion string
+	// UnmountFails means that a file stays open, so that the older upgrade fails unless it is staged (siderolabs/talos#10174).
+	UnmountFails bool
+	// ShutdownHangs means that a reboot never gets to its end, while the API still answers.
+	ShutdownHangs bool
+	// MissingExtension is an extension that no image has, whatever its schematic says.
+	MissingExtension string
 	// UpgradeHangs means that the reset into the upgraded system hangs. The port stays closed until
 	// the machine's power is cycled. With UpgradeNeverReturns, a power cycle does not help either.
 	UpgradeHangs, UpgradeNeverReturns bool

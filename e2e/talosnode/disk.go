@@ -28,6 +28,8 @@ type DiskState struct {
 	Unproven bool
 	// Cmdline is the kernel command line of the installed system.
 	Cmdline string
+	// WithoutImageArgs means that GRUB boots the installed system with Cmdline alone, and not with the arguments of its image.
+	WithoutImageArgs bool
 	// MachineConfig is the config in the partition STATE. If it is empty, the node is not
 	// configured.
 	MachineConfig []byte

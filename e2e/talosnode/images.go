@@ -44,8 +44,11 @@ func digestOf(image string) string {
 }
 
 // storeImage pulls an image into a namespace.
-func (s *system) storeImage(image storedImage) error {
+func (s *system) storeImage(ctx context.Context, image storedImage) error {
 	if err := s.registryHas(image.name); err != nil {
+		return err
+	}
+	if err := s.awaitBuild(ctx, image.name); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -106,15 +109,15 @@ func (s *imageService) Pull(req *machine.ImageServicePullRequest, stream grpc.Se
 	if image == "" {
 		return status.Error(codes.InvalidArgument, "image reference is required")
 	}
-	if err := s.system.storeImage(imageIn(req.GetContainerd().GetNamespace(), image)); err != nil {
+	if err := s.system.storeImage(stream.Context(), imageIn(req.GetContainerd().GetNamespace(), image)); err != nil {
 		return status.Errorf(codes.Internal, "error pulling image: %v", err)
 	}
 	return stream.Send(&machine.ImageServicePullResponse{Response: &machine.ImageServicePullResponse_Name{Name: image}})
 }
 
 // ImagePull is the older call for the same.
-func (s *machineService) ImagePull(_ context.Context, req *machine.ImagePullRequest) (*machine.ImagePullResponse, error) {
-	if err := s.system.storeImage(imageIn(req.GetNamespace(), req.GetReference())); err != nil {
+func (s *machineService) ImagePull(ctx context.Context, req *machine.ImagePullRequest) (*machine.ImagePullResponse, error) {
+	if err := s.system.storeImage(ctx, imageIn(req.GetNamespace(), req.GetReference())); err != nil {
 		return nil, status.Errorf(codes.NotFound, "error pulling image: %v", err)
 	}
 	return &machine.ImagePullResponse{Messages: []*machine.ImagePull{{}}}, nil

@@ -69,9 +69,13 @@ func (s *system) runInstaller(image string, extra []string, say func(string)) (c
 		say("Error: failed to install: no space left on device\n")
 		return code, nil
 	}
+	s.mu.Lock()
+	withoutImageArgs := cfg.dropsImageArgs(s.active())
+	s.mu.Unlock()
 	err = cfg.Disk.Update(func(d *DiskState) {
 		d.writeSlot(version, schematic, cfg.GRUB)
 		d.Cmdline = installedCmdline(version, extra)
+		d.WithoutImageArgs = withoutImageArgs
 	})
 	if err != nil {
 		return 0, status.Errorf(codes.Internal, "upgrade failed: %v", err)

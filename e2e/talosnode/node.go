@@ -86,7 +86,7 @@ func (n *Node) Stop() {
 
 func start(ctx context.Context, cfg Config, bare *bareConfig) (*Node, error) {
 	if cfg.FromDisk && cfg.Version == "" {
-		cfg.Version = cfg.Disk.State().Version
+		cfg.Version = cfg.selectedSlot().Version
 	}
 	if cfg.Clusters == nil {
 		cfg.Clusters = &Clusters{}
@@ -134,7 +134,11 @@ func (n *Node) live(up chan<- error) {
 			}
 			continue
 		}
-		if disk := n.cfg.Disk.State(); n.cfg.FromDisk && disk.Installed() && disk.Version == n.cfg.Faults.BrokenVersion {
+		if n.panics() {
+			tell(nil)
+			return
+		}
+		if disk := n.cfg.selectedSlot(); n.cfg.FromDisk && disk.Installed() && disk.Version == n.cfg.Faults.BrokenVersion {
 			tell(nil)
 			if !n.revertFailedBoot() || !n.leave(ending{kind: endsInReset}) {
 				return
@@ -230,6 +234,7 @@ func (n *Node) leave(how ending) bool {
 		return false
 	case endsWithPower, endsInReset:
 	}
+	n.cfg.PreviousEntry = false
 	if n.meetsUpgradeFault() {
 		return false
 	}

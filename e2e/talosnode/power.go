@@ -2,10 +2,14 @@ package talosnode
 
 import (
 	"context"
+	"fmt"
+	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+
+	"github.com/talos-provision/provision/provisioner/clock"
 )
 
 // stageOf maps a sequence to the stage that the machine shows meanwhile.
@@ -55,6 +59,28 @@ func (s *system) sequenceAfter(name, actor string, how ending, work func() error
 	})
 }
 
+// publishFailure reports the error of a task (Talos v1.13.9, Run in v1alpha1_controller.go).
+func (s *system) publishFailure(sequence, actor, cause string) {
+	message := fmt.Sprintf("sequence failed: error running phase 9 in %s sequence: task 1/1: failed, %s", sequence, cause)
+	s.events.publish(&machine.SequenceEvent{
+		Sequence: sequence, Action: machine.SequenceEvent_NOOP, Error: &common.Error{Code: common.Code_FATAL, Message: message},
+	}, actor)
+}
+
+// rebootAfterFailure is what machined does when a sequence has failed: it counts down, and resets the machine (Talos
+// v1.13.9, handle in internal/app/machined/main.go). It returns when the boot has ended.
+func (s *system) rebootAfterFailure(sequence, actor, cause string) error {
+	const countdown = 10 * time.Second
+	s.writeKernelLog("[talos] task " + sequence + " (1/1): failed: " + cause)
+	s.publishFailure(sequence, actor, cause)
+	if err := clock.Sleep(s.life, countdown); err != nil {
+		return err
+	}
+	s.finish(ending{kind: endsInReset})
+	<-s.life.Done()
+	return s.life.Err()
+}
+
 // setStopping tells the cluster of a sequence. It stops the pods before etcd, so that the node can still
 // resign the VIP (Talos: StopAllPods in v1alpha1_sequencer_tasks.go).
 func (s *system) setStopping(stopping bool) {
@@ -71,7 +97,13 @@ func (s *machineService) Reboot(_ context.Context, req *machine.RebootRequest) (
 	if req.GetMode() != machine.RebootRequest_DEFAULT {
 		how.kexec = false
 	}
-	s.system.sequenceAfter("reboot", actor, how, s.system.chooseSlot)
+	s.system.sequenceAfter("reboot", actor, how, func() error {
+		if s.system.node.cfg.Faults.ShutdownHangs {
+			<-s.system.life.Done()
+			return s.system.life.Err()
+		}
+		return s.system.chooseSlot()
+	})
 	return &machine.RebootResponse{Messages: []*machine.Reboot{{ActorId: actor}}}, nil
 }
 

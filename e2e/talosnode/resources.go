@@ -210,6 +210,7 @@ func (s *system) systemResources() []resource.Resource {
 			extension.TypedSpec().Metadata.ExtraInfo = text(s.schematic)
 		}
 		all = append(all, extension)
+		all = append(all, s.extensionResources()...)
 	}
 	if disk := s.disk(); disk.Device != "" {
 		r := block.NewSystemDisk(block.NamespaceName, block.SystemDiskID)

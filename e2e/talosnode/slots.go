@@ -81,6 +81,24 @@ func revert(d *DiskState) {
 	delete(d.Meta, upgradeFallback)
 }
 
+// selectedSlot returns the disk as if the entry that is booted were its default.
+func (c *Config) selectedSlot() DiskState {
+	disk := c.Disk.State()
+	if c.PreviousEntry && disk.PreviousVersion != "" {
+		revert(&disk)
+	}
+	return disk
+}
+
+// panics reports whether the kernel of this boot cannot start.
+func (n *Node) panics() bool {
+	version := n.cfg.Version
+	if n.cfg.FromDisk {
+		version = n.cfg.selectedSlot().Version
+	}
+	return version != "" && version == n.cfg.Faults.UnbootableVersion
+}
+
 // revertFailedBoot is what machined does after a fatal error. It reports whether the next boot is
 // that of the other slot, which needs the upgrade tag (internal/app/machined/revert.go).
 func (n *Node) revertFailedBoot() bool {

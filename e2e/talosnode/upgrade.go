@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"google.golang.org/grpc"
@@ -125,14 +126,19 @@ func (s *machineService) Upgrade(_ context.Context, req *machine.UpgradeRequest)
 		how.kexec = false
 	}
 	sys.sequenceAfter(name, actor, how, func() error {
-		code, err := sys.runInstaller(image, sys.extraArgs(), func(string) {})
-		if err == nil && code != 0 {
-			err = fmt.Errorf("task exited with code %d", code)
+		if sys.node.cfg.Faults.UnmountFails && !req.GetStage() {
+			return sys.rebootAfterFailure(name, actor, "error unmounting /var: device or resource busy")
 		}
-		if err != nil {
+		code, err := sys.runInstaller(image, sys.extraArgs(), func(line string) { sys.writeKernelLog(strings.TrimSpace(line)) })
+		switch {
+		case err != nil:
 			return err
+		case code != 0:
+			return sys.rebootAfterFailure(name, actor, fmt.Sprintf(`task "upgrade" failed: exit code %d`, code))
 		}
 		sys.refreshMeta() // ReloadMeta in Sequencer.Upgrade of v1alpha1_sequencer.go
+		// The last task ends the sequence with an error that stands for the reboot (RebootError in runtime/errors.go).
+		sys.publishFailure(name, actor, "unix.Reboot(45584543)")
 		return sys.chooseSlot()
 	})
 	return &machine.UpgradeResponse{Messages: []*machine.Upgrade{{Ack: "Upgrade request received", ActorId: actor}}}, nil

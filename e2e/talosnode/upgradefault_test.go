@@ -1,6 +1,7 @@
 package talosnode_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -67,9 +68,11 @@ func TestTheInstallerRefusesHostsThatAreTooOldOrTooNew(t *testing.T) {
 	if _, err := old.admin.MachineClient.Upgrade(t.Context(), &machine.UpgradeRequest{Image: imageOf("v1.13.9")}); err != nil { // as on old nodes
 		t.Fatal(err)
 	}
-	eventually(t, "the upgrade of the old one ends", runs(old.admin, true))
-	if now := mustBootID(t, old); now != before {
-		t.Error("a node whose installer refused has rebooted")
+	eventually(t, "the reboot after the failed upgrade", func(ctx context.Context) bool {
+		return runs(old.admin, true)(ctx) && mustBootID(t, old) != before
+	})
+	if got := old.disk.State(); got.Version != "v1.10.9" || got.Unproven {
+		t.Errorf("the disk holds %+v", got)
 	}
 }
 
