@@ -202,6 +202,7 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	{match: re(`provision state restore provision\.backup --state etcd://\S+`), way: elsewhere, by: "TestABackupIsRestoredFromEitherIntoEither"},
 
 	// Upgrades.
+	{match: re(`sudo provision upgrade .* --method pxe`), way: elsewhere, by: "TestANodeThatCannotBootItsUpgradeComesBackByThePrintedCommand"},
 	{match: re(`provision upgrade --cluster k8s-prod --kubernetes inventory( --dry-run)?`), way: elsewhere, by: "TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled"},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1 --dry-run`), way: executed,
 		as: `${0} --no-drain --kubernetes-version v1.34.0`, status: 3, says: `\(path\)`},

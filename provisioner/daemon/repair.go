@@ -1,11 +1,15 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -44,4 +48,22 @@ func (o *rolloutOp) isCorrected() bool {
 
 func wasEndedByRevert(r upgrade.Record) bool {
 	return r.Error != "" && r.Reverted
+}
+
+// recoversNode reports whether the rollout begins with a node that an upgrade has lost.
+func (o *rolloutOp) recoversNode() bool {
+	return o.request.Method == cluster.MethodPXE && o.plan.Repairs() && cluster.Admit(o.plan, o.request.Continue) == nil
+}
+
+// giveUpReplaced ends the upgrade that has lost the node which this rollout recovers. Its suspension stays.
+func (o *rolloutOp) giveUpReplaced(ctx context.Context) error {
+	name, id := o.plan.Cluster, o.plan.Replaces
+	if id == "" || !o.recoversNode() {
+		return nil
+	}
+	if _, err := o.upgrade.Abandon(ctx); err != nil {
+		return err
+	}
+	o.rollouts.events.announce(name, id, lifecycle.Held, "the upgrade "+id+" was given up by "+cmp.Or(o.by, "an operator")+", to recover a node that it has lost", nil)
+	return o.rollouts.open.closeJobs(name, func(j record.OpenJob) bool { return j.IsRollout() && j.Run == id })
 }

@@ -107,7 +107,7 @@ func (o *rolloutOp) describePlan() planned {
 
 // Run implements operation.
 func (o *rolloutOp) Run(ctx context.Context) error {
-	err := errors.Join(o.suspendForDowngrade(), o.noteStart())
+	err := errors.Join(o.giveUpReplaced(ctx), o.suspendForDowngrade(), o.noteStart())
 	if err == nil {
 		o.result, err = o.upgrade.Run(ctx, o.plan)
 	}

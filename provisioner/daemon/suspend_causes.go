@@ -75,7 +75,9 @@ func (ro *rolloutRunner) unfinishedRollout(cluster string) (what stopped, found 
 func (o *rolloutOp) suspendForDowngrade() error {
 	plan := o.plan
 	described := o.describePlan()
-	if !o.request.Downgrade || described.refused || len(downgraded(plan)) == 0 {
+	downgrades := o.request.Downgrade && len(downgraded(plan)) > 0
+	mayBeUpgradedAgain := o.recoversNode() && o.rollouts.suspender.refuseSuspended(plan.Cluster) == nil
+	if described.refused || !downgrades && !mayBeUpgradedAgain {
 		return nil
 	}
 	what := stopped{kind: described.changes.kind, values: map[string][]string{}}

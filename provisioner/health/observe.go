@@ -95,7 +95,10 @@ func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 		if n.machine != nil && n.machine.Stale() != nil { // its Talos knows another etcd
 			seen.Talos = talos.Running{Host: n.address()}
 		}
-		seen.Held = n.machine != nil && n.machine.Known.Hold != nil
+		if n.machine != nil {
+			seen.Held = n.machine.Known.Hold != nil
+			seen.Fallback = n.machine.Known.FallbackRemedy()
+		}
 		if object, listed := objects[seen.Talos.Kubernetes.Name]; listed {
 			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours}
 		}

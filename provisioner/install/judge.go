@@ -49,6 +49,12 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	if p = c.judgeData(ctx, c.judgeConfig(ctx, p, m), m, request, unfinished); p.Was != "" {
 		p.Reason = "was " + p.Was + "; " + p.Reason
 	}
+	if remedy := m.Known.FallbackRemedy(); remedy != "" && !p.Reinstall && !m.RunsConfig() && m.Conflict == "" && p.failure != nil {
+		lost := *p.failure // the other remedies would wipe it
+		lost.Hint = remedy + "; to wipe and reinstall it instead, pass it to --reinstall"
+		p.poweredOffBy = ""
+		p = p.refuse(&lost)
+	}
 	p.Reason += p.lackNote() + describeSystemName(m.BMC)
 	if change := m.BMC.ModeChange.String(); change != "" && p.Action == ActionInstall {
 		p.Warnings = append(p.Warnings, change)

@@ -25,6 +25,8 @@ type Known struct {
 	holds   []store.Hold
 	stale   []record.StaleMember
 	outlets []store.Outlet
+	// fallbacks are by cluster/name.
+	fallbacks map[string]record.Fallback
 }
 
 // Load reads the machines of a state. Without a state, there are none.
@@ -48,7 +50,9 @@ func Load(s *store.Store) (*Known, error) {
 	if err != nil {
 		return nil, err
 	}
-	return New(all, holds).WithStale(record.AllStale(clusters)).WithOutlets(outlets), nil
+	known := New(all, holds).WithStale(record.AllStale(clusters)).WithOutlets(outlets)
+	known.fallbacks, err = loadFallbacks(s)
+	return known, err
 }
 
 // New indexes the machines and the holds of a state.
@@ -84,6 +88,8 @@ type Found struct {
 	Hold *store.Hold
 	// Stale is nil unless the machine may have etcd data from before a restore.
 	Stale *record.StaleMember
+	// Fallback is nil unless the machine has installed an upgrade of Talos that was never confirmed.
+	Fallback *record.Fallback
 	// Outlet is nil unless an outlet has been shown to feed the machine.
 	Outlet *store.Outlet
 	// OutletOwner is nil unless the outlet that the node names has been shown to feed another machine.
@@ -128,6 +134,7 @@ func (k *Known) Find(n inventory.Node, reported identity.Facts) Found {
 	}
 	k.setCandidates(&f, maybe, lookalikes)
 	f.Hold, f.Stale, f.Outlet = f.heldBy(k.holds), f.staleAmong(k.stale), f.OutletAmong(k.outlets)
+	f.Fallback = f.fallbackAmong(k.fallbacks)
 	f.OutletOwner = k.findOutletOwner(f)
 	return f
 }

@@ -38,3 +38,12 @@ func (d *Details) readDefaultEntry(ctx context.Context, c *session) error {
 	}
 	return nil
 }
+
+// readBootEntries cannot fail, because only a warning depends on them.
+func (r *Running) readBootEntries(ctx context.Context, c *session) {
+	var d Details
+	if r.Container || d.readDefaultEntry(ctx, c) != nil || d.DefaultEntry == "" || d.readBootedEntry(ctx, c) != nil {
+		return
+	}
+	r.BootedEntry, r.DefaultEntry = d.BootedEntry, d.DefaultEntry
+}

@@ -77,6 +77,7 @@ func (r *Running) read(ctx context.Context, c *session) error {
 			failed = append(failed, err)
 		}
 	}
+	r.readBootEntries(ctx, c)
 	if err := errors.Join(failed...); err != nil {
 		return fmt.Errorf("%s returned incomplete data; retry: %w", r.Host, err)
 	}

@@ -46,13 +46,40 @@ func (a Admin) PullComponent(ctx context.Context, host string, component Compone
 }
 
 func (a Admin) pull(ctx context.Context, host, image string, where *common.ContainerdInstance, progress func(string)) error {
-	return a.changeWithin(ctx, pullTimeout, host, func(ctx context.Context, c *session) error {
+	err := a.changeWithin(ctx, pullTimeout, host, func(ctx context.Context, c *session) error {
 		_, err := pullImage(ctx, c, host, image, where, progress)
 		if errors.Is(err, ErrNotSupported) {
 			return pullLegacy(ctx, c, host, image, where)
 		}
 		return err
 	})
+	// The node knows the deadline too, and may be the first to end the call.
+	deadline, hasDeadline := ctx.Deadline()
+	isLate := hasDeadline && time.Until(deadline) < time.Second
+	if err == nil || !isLate && !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	if cause := a.readPullError(context.WithoutCancel(ctx), host, image); cause != "" {
+		return fmt.Errorf("the pull of %s on %s did not end in time (%w); the node's last error: %s", image, host, context.DeadlineExceeded, cause)
+	}
+	return err
+}
+
+// readPullError returns the newest error that the node has logged about an image, or "". Talos retries nearly every
+// error until its own timeout, and only logs it meanwhile (Pull in internal/pkg/containers/image/image.go).
+func (a Admin) readPullError(ctx context.Context, host, image string) (cause string) {
+	_ = a.call(ctx, host, func(ctx context.Context, c *session) error { // the timeout is reported without it
+		err := readDmesg(ctx, c, host, func(piece string) {
+			for line := range strings.Lines(piece) {
+				if _, logged, retries := strings.Cut(line, "retrying error: "); retries && strings.Contains(logged, image) {
+					cause = strings.TrimSpace(logged)
+				}
+			}
+		})
+		cause = trimImage(withoutCredentials(redactorFor(ctx, c, image).clean(cause)), image)
+		return err
+	})
+	return cause
 }
 
 // pullImage returns the name that the image has on the node.

@@ -53,6 +53,8 @@ type Running struct {
 	// Cmdline is the kernel command line, without the values of arguments that may hold a secret, such as
 	// talos.config. It is known since Talos 1.11.
 	Cmdline string
+	// BootedEntry and DefaultEntry are as in Details. They are empty if they cannot be read.
+	BootedEntry, DefaultEntry string
 	// Kubernetes is the node as Kubernetes sees it.
 	Kubernetes Node
 	// Etcd is the etcd service. It is empty on a worker.

@@ -29,6 +29,7 @@ func (a Admin) Vitals(ctx context.Context, host string, identified func(identity
 		v.Reached = true
 		v.Version, v.Container, err = readVersion(ctx, c)
 		err = errors.Join(err, readSystem(ctx, c, &v.Facts), v.readRole(ctx, c), v.readKubernetes(ctx, c), v.readConvergence(ctx, c))
+		v.readBootEntries(ctx, c)
 		if err == nil && !identified(v.Facts) {
 			err = readIdentity(ctx, c, &v.Facts)
 		}

@@ -131,7 +131,7 @@ func (r *Runner) stepOf(t Task) approval.Step {
 		Risks:  slices.DeleteFunc(r.o.risks(), func(risk approval.Risk) bool { return risk == approval.SingleNode || risk == approval.BMCRescue }),
 		Losses: t.Losses,
 	}
-	if reboots && record.Role == ControlPlane && r.controlPlanes() == 1 && r.knowsAllRoles() {
+	if reboots && !record.Recovers && record.Role == ControlPlane && r.controlPlanes() == 1 && r.knowsAllRoles() {
 		s.Risks = append(s.Risks, approval.SingleNode)
 	}
 	return s

@@ -23,7 +23,7 @@ func (r *Runner) checkBootConfigs(ctx context.Context, plan *Plan) {
 	group.SetLimit(r.o.Parallel)
 	for i := range plan.Nodes {
 		n := &plan.Nodes[i]
-		if n.Action != ActionUpgrade || len(n.Stops) == 0 {
+		if n.Action != ActionUpgrade || len(n.Stops) == 0 || n.machine.recovers {
 			continue
 		}
 		group.Go(func() error {

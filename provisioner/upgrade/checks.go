@@ -14,7 +14,7 @@ type nodeCheck func(p planner, m Machine, n *PlanNode) []Finding
 
 // nodeChecks are those of an upgrade of Talos.
 var nodeChecks = []nodeCheck{
-	checkPresence, checkPath, checkCompatibility, checkStops, checkSecureBoot, checkSchematic, checkConfig, checkAPI, chooseInstaller, checkUnbooted, checkNetBoot, checkKubernetesNode, checkConvergence, checkRepair,
+	checkPresence, checkPath, checkCompatibility, checkStops, checkSecureBoot, checkSchematic, checkImageArgs, checkConfig, checkAPI, chooseInstaller, checkUnbooted, checkNetBoot, checkKubernetesNode, checkConvergence, checkRepair,
 }
 
 // checkPresence checks that the node answers, belongs to this cluster, and is ready.
@@ -43,7 +43,7 @@ func checkPresence(p planner, m Machine, _ *PlanNode) []Finding {
 
 // checkPath decides on the stops.
 func checkPath(p planner, m Machine, n *PlanNode) []Finding {
-	if !m.Running.Reached {
+	if !m.Running.Reached && !m.recovers {
 		return nil
 	}
 	running, known := m.version()
@@ -59,6 +59,8 @@ func checkPath(p planner, m Machine, n *PlanNode) []Finding {
 		return []Finding{Find(CodeDowngrade, m.Name, "it runs %s, which is newer than %s", running, p.Target)}
 	case errors.As(err, &unknown):
 		return []Finding{Find(CodePathUnknown, m.Name, "%s to %s: %v", running, p.Target, err)}
+	case stops == nil && m.recovers:
+		stops = []Version{p.Target} // another version is its default
 	case stops == nil && m.Schematic != "" && m.Schematic != m.Running.Schematic:
 		stops = []Version{p.Target} // the same version is installed again, with another schematic
 	}

@@ -48,6 +48,10 @@ type Member struct {
 	Installed bool
 	// Installing is true if the node has not been seen Ready since its installation.
 	Installing bool
+	// Fallback is nil unless the node has installed an upgrade of Talos that was never confirmed. FallbackHint is then the
+	// remedy if it does not respond.
+	Fallback     *record.Fallback
+	FallbackHint string
 }
 
 // HeldFinding says why a member with Held is left alone.
@@ -79,6 +83,7 @@ type Machine struct {
 
 	leftOut, holdsVIP, repair bool
 	relieves                  bool                // its task makes room in an etcd that has raised NOSPACE
+	recovers                  bool                // its task boots it from the network, because an upgrade has lost it
 	orderNote                 record.InstallOrder // its note in the orderLog
 	staticPods                versions.Images     // of a control plane, in an upgrade of Talos
 }

@@ -153,6 +153,9 @@ func (n *node) upgraded() transition {
 	if n.r.o.Software == SoftwareTalos && n.record.Target.Compare(n.record.From) < 0 {
 		message = "downgraded from {from} to {to}"
 	}
+	if n.record.Recovers {
+		message = "recovered: it runs {to} from its disk"
+	}
 	return transition{State: Upgraded, Message: n.record.fill(message), Change: func(r *Record) {
 		r.Verdict = VerdictUpgraded
 		r.Workloads = nil

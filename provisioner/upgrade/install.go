@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -43,6 +45,8 @@ func (n *node) runInstaller(ctx context.Context) (transition, error) {
 			return transition{}, err
 		case n.installing() && booted(n.record, before) && (n.record.API == Legacy || sameVersion(before.Version, n.record.Target)):
 			return transition{State: Verifying, Message: "already rebooted"}, nil
+		case n.record.wasReinstalled(before):
+			return transition{State: Verifying, Message: "it was reinstalled with " + before.Version}, nil
 		}
 		if n.record.API == Legacy {
 			if err := n.readyToGoDown(ctx); err != nil {
@@ -104,6 +108,12 @@ func (n *node) pauseInstall(ctx context.Context, busy bool, deadline time.Time) 
 	return clock.Sleep(ctx, n.r.o.Timeouts.Poll)
 }
 
+// wasReinstalled reports whether a node has got the Talos of its turn by a new installation.
+func (r Record) wasReinstalled(seen talos.Running) bool {
+	isNew := r.Installation != "" && seen.SystemVolume != "" && seen.SystemVolume != r.Installation
+	return isNew && r.runsTarget(seen)
+}
+
 // installing says whether the order to install was given, or may have been given.
 func (n *node) installing() bool { return n.record.Step == string(stepInstalling) }
 
@@ -148,6 +158,7 @@ func (n *node) installOnce(run context.Context) (transition, error) {
 		Image: n.record.Image, API: n.record.API, Line: n.keepLine, Timeout: n.r.o.Timeouts.Install,
 		Check: func(seen talos.Running, d talos.Details) error { return order.check(ctx, seen, d) },
 	}
+	request.Stage = legacy && n.record.Staged
 	if legacy && n.r.o.PowerCycle {
 		request.Mode = talos.RebootPowercycle
 	}
@@ -178,7 +189,7 @@ func (n *node) installOnce(run context.Context) (transition, error) {
 
 // legacyOrdered follows an order of the legacy API. Only its reboot shows whether the node has accepted it.
 func legacyOrdered() transition {
-	return transition{State: Rebooting, Step: stepOrdered, Message: "installing; the node reboots automatically"}
+	return transition{State: Rebooting, Step: stepOrdered, Message: "installing; the node reboots automatically", Change: func(r *Record) { r.Lines = nil }}
 }
 
 // keepLine stores the last lines of the installer. Often only they say what is wrong (home-operations/tuppr#460).
@@ -195,10 +206,21 @@ func (n *node) keepLine(line string) {
 }
 
 // failureWithLines adds the last lines of the installer to an error.
-func (n *node) failureWithLines(verdict Verdict, err error) error {
+func (n *node) failureWithLines(verdict Verdict, err error) *failure {
 	lines := n.record.Lines
 	if len(lines) > 0 && !strings.Contains(err.Error(), lines[len(lines)-1]) {
 		err = fmt.Errorf("%w: %s", err, strings.Join(lines[max(0, len(lines)-3):], " | "))
 	}
-	return Failure(verdict, "%w", err)
+	f := &failure{verdict: verdict, err: err}
+	if strings.Contains(strings.Join(lines, " "), syscall.ENOSPC.Error()) {
+		f.hint = adviseOnFullBootPartition
+	}
+	return f
+}
+
+// adviseOnFullBootPartition names the only job that changes the size of that partition (siderolabs/talos#12551).
+func adviseOnFullBootPartition(s advice.Subject) string {
+	reinstall := advice.Install.Of(s.Cluster, s.Node).With("--reinstall", s.Node)
+	return "its boot partition has no room for two images: choose a schematic with fewer extensions; or, when the inventory has the new version, wipe and reinstall it with " +
+		reinstall.Inline() + ", and then run " + resumeHint.For(s)
 }

@@ -34,6 +34,9 @@ func (o *installOrder) check(ctx context.Context, seen talos.Running, d talos.De
 		d.BootedEntry = d.DefaultEntry // its disk still boots what it ran before
 	}
 	b := nextBootOf(seen, d, n.ordered)
+	if r.Recovers && r.NetBooted { // nothing on its disk is in use, and a reboot without an installer would lose it again
+		b = nextBoot{}
+	}
 	f, refused := b.refusal(r.Node, r.Host, r.Image, r.Target, adviseResume(r.Cluster))
 	switch {
 	case seen.BootID != r.BootID:

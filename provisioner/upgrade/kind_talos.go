@@ -19,17 +19,25 @@ func (k talosUpgrade) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	for i, m := range s.Machines {
 		s.Machines[i].orderNote = notes[m.Host]
 	}
+	k.r.findRecoveries(s)
 	k.r.findRepairs(ctx, s)
 	k.r.readStaticPods(ctx, s)
 	plan := MakePlan(k.r.o, s)
 	k.r.checkBootConfigs(ctx, &plan)
 	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		r.Image, r.API, r.Message = p.Image, p.API, "from "+p.Version.String()+" to "+p.next().String()
+		r.FallbackSchematic, r.Installation, r.Promised = p.Schematic, p.machine.Running.SystemVolume, p.promisedContents()
+		if p.machine.recovers {
+			r.Recovers, r.Fallback, r.Message = true, p.machine.Fallback.Version, "booting "+p.next().String()+" from the network"
+		}
 	})
 	if len(tasks) == 0 {
 		return plan, nil, nil
 	}
 	for _, p := range plan.with(ActionUpgrade) {
+		if p.machine.recovers { // it pulls when it runs again
+			continue
+		}
 		for _, image := range p.images(k.r.o.Registry) {
 			tasks[0].Pulls = append(tasks[0].Pulls, Pull{p.Node, p.Host, image, k.r.o.Talos.Pull})
 		}
@@ -43,8 +51,8 @@ func (talosUpgrade) Apply(ctx context.Context, w *Work) (err error) {
 	return err
 }
 
-// Verify has nothing to add: after each reboot, the loop compares version and schematic with the record.
-func (talosUpgrade) Verify(context.Context, *Work) error { return nil }
+// Verify looks into the image. The loop has compared its version and its schematic with the record.
+func (talosUpgrade) Verify(ctx context.Context, w *Work) error { return w.n.verifyContents(ctx) }
 
 // rebootTasks returns a task for each node that has a place in the order of a plan. complete adds to each record.
 func (r *Runner) rebootTasks(plan Plan, complete func(PlanNode, *Record)) []Task {

@@ -111,6 +111,12 @@ func (w *world) FailureCauses(_ context.Context, host string) ([]string, error) 
 	return nil, w.reachable(host)
 }
 
+// AwaitUpgradeFailure is that of a node which is gone before it has told anything.
+func (w *world) AwaitUpgradeFailure(ctx context.Context, _ string) ([]string, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
 func (w *world) Redact(_ context.Context, host, message string) (string, error) {
 	return strings.ReplaceAll(message, "hunter2", "[hidden]"), w.reachable(host)
 }

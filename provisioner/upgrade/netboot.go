@@ -29,6 +29,9 @@ func checkNetBoot(p planner, m Machine, n *PlanNode) []Finding {
 			break
 		}
 	}
+	if m.recovers {
+		return adviseBootMenu(found, *m.Fallback)
+	}
 	if m.Running.SystemDisk == "" {
 		found = append(found, Find(CodeNetBoot, m.Name, "it does not report the disk that Talos is installed on: a boot from the network might find no config there"))
 	}

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -119,6 +120,7 @@ func (n *node) retry(ctx context.Context) error {
 	}
 	return n.enter(ctx, transition{State: state, Step: at, Message: "resuming the " + n.r.o.Software.kind().Noun, Change: func(r *Record) {
 		r.Repeated = r.Repeated || r.FailedIn == Rebooting || r.FailedIn == Verifying && r.Disruption == DisruptionReboot
+		r.Staged = r.Staged || r.API == Legacy && state == Drained && (r.FailedIn == Rebooting || r.FailedIn == Verifying)
 		r.FailedIn, r.FailedStep, r.Rescued = "", "", false
 		// The node may no longer run the version that it booted from the network, so it boots from there again.
 		r.NetBooted = r.NetBooted && state != Drained
@@ -144,6 +146,12 @@ func (n *node) update(ctx context.Context, change func(*Record)) error {
 		record.Failure = ""
 	case before.State == Failed:
 		record.Failure = before.Error
+	}
+	switch {
+	case record.State == Upgraded, record.State == Pending:
+		record.Fallback = ""
+	case record.Image != "" && (record.State == Upgrading || record.State == Rebooting):
+		record.Fallback = cmp.Or(record.Fallback, record.From.String())
 	}
 	now := time.Now()
 	if record.State != before.State {

@@ -88,6 +88,8 @@ type Plan struct {
 	Stops []Version `json:"stops"`
 	// Continues names the unfinished run, if there is one.
 	Continues string `json:"continues,omitempty"`
+	// Replaces names the unfinished upgrade that is given up first, because this one brings back a node that it has lost.
+	Replaces string `json:"replaces,omitempty"`
 	// Opens is when the next maintenance window opens. It is zero if one is open. No node begins before.
 	Opens time.Time `json:"opens,omitzero"`
 	// Withdrawn says why the inventory no longer asks for the unfinished run. To continue it then ends it.
@@ -250,7 +252,11 @@ func (p planner) planNode(m Machine) PlanNode {
 		return n
 	}
 	n.Action = ActionUpgrade
-	for _, check := range p.Software.checks() {
+	checks := p.Software.checks()
+	if m.recovers {
+		checks = recoveryChecks
+	}
+	for _, check := range checks {
 		n.Findings = append(n.Findings, check(p, m, &n)...)
 	}
 	switch {

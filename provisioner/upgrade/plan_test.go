@@ -309,6 +309,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 		// Of trials and repairs, in trial_test.go and repair_test.go.
 		upgrade.CodeHoldsVIP: true, upgrade.CodeAPIRestarts: true, upgrade.CodeRepair: true, upgrade.CodeQuorum: true,
 		upgrade.CodePending: true, upgrade.CodeManifestsSkipped: true, upgrade.CodeInstallUnapplied: true,
+		// Of the contents of an image, in the tests of the command.
+		upgrade.CodeKernelArgsIgnored: true, upgrade.CodeExtensionUnknown: true,
 		// In workloads_test.go.
 		upgrade.CodeDowntime: true,
 		// In convergence_test.go and etcdspace_test.go.

@@ -92,8 +92,13 @@ func (n *node) awaitBoot(ctx context.Context) (transition, error) {
 		timeout += n.r.o.Timeouts.Install // the node installs before it reboots
 	}
 	deadline := time.Now().Add(timeout)
+	noteFailure, stop := n.followLegacyUpgrade(ctx)
+	defer stop()
 	var errEvent error
 	verdict, seen, err := n.watch(ctx, timeout, func(r Record, seen talos.Running) bool {
+		if errEvent = noteFailure(); errEvent != nil {
+			return true
+		}
 		if n.hasRebootedWithoutAPI(ctx, seen) {
 			errEvent = n.announceWait(ctx, "its Node has rebooted and is Ready, but its Talos API does not respond", deadline)
 		}

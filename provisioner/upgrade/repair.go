@@ -39,7 +39,7 @@ func (p Plan) repaired() []string {
 		case !slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Code == CodeRepair }):
 		case n.Leader && n.machine.relieves:
 			leader = append(leader, n.Node)
-		case p.survey.ails(n.machine):
+		case p.survey.ails(n.machine), n.machine.recovers:
 			down = append(down, n.Node)
 		default:
 			up = append(up, n.Node)
@@ -73,6 +73,9 @@ func checkRepair(p planner, m Machine, _ *PlanNode) []Finding {
 		return []Finding{f}
 	}
 	text := "this is a repair: it goes first and alone, even if the cluster is unhealthy or a check fails; other nodes wait until the cluster is healthy"
+	if m.recovers {
+		text = "it has not come back from an upgrade, so its BMC power cycles it into a network boot, and it installs that version again; it keeps its config and its data"
+	}
 	if p.NoDrain && m.Last.Cordoned {
 		text += "; with --no-drain it stays cordoned"
 	}
@@ -145,7 +148,9 @@ func quorumFindings(s Survey, cluster, name string, seen talos.Running, reboots 
 	if reboots && s.isWorkingMember(name, seen) { // nothing is urgent enough to give up the margin of a larger etcd
 		needed = max(needed, voters-1)
 	}
-	if len(usual) == 0 || down || voters == 1 || others >= needed {
+	knowsAllRoles := !slices.ContainsFunc(s.Machines, func(m Machine) bool { return m.Running.Role == "" })
+	isAlone := voters == 1 || voters == 0 && knowsAllRoles && len(s.controlPlanes()) == 1
+	if len(usual) == 0 || down || isAlone || others >= needed {
 		return nil
 	}
 	return []Finding{Find(CodeQuorum, name, "etcd may need its member for the quorum: %s known to be healthy", english.Plural(others, "other member is", "other members are"))}

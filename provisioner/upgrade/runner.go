@@ -44,6 +44,8 @@ type Runner struct {
 	// excludedInTurn are the nodes that the inventory excludes, but whose turn an earlier process has begun.
 	excludedInTurn []string
 
+	// replaced is the ID of the unfinished run that a recovery takes the place of.
+	replaced string
 	// former are the records that recall has read.
 	former []Record
 	// repairsAPI is true if the last result of Plan repairs a node while the Kubernetes API is down or takes no writes. unlocked are the locks
@@ -114,6 +116,7 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	r.o.Continue = r.o.Continue || run.ID != "" && !other && plan.Repairs() // a repair needs no --continue
 	r.shown, r.repairsAPI = r.approve(plan, run), plan.repairsAPI()
 	plan.Opens, plan.Continues, plan.Owed = r.Opens(), run.ID, run.Begun
+	plan.Replaces = r.replaced
 	plan.Findings = append(plan.Findings, r.checkFindings(ctx, plan)...)
 	plan.Findings = append(plan.Findings, r.planProbePod(ctx, plan)...)
 	plan.Findings = append(plan.Findings, r.planDowntime(ctx, plan)...)
@@ -142,6 +145,10 @@ func (r *Runner) loadUnfinished(ctx context.Context) (run Run, other bool, err e
 		err = r.recall(ctx, run)
 	}
 	if err != nil || !found || !run.Finished.IsZero() {
+		return Run{}, false, err
+	}
+	if replaces, err := r.replacesRun(ctx, run); replaces || err != nil {
+		r.replaced = run.ID
 		return Run{}, false, err
 	}
 	if other = run.Software != r.o.Software || run.Target != r.o.Target; !other {

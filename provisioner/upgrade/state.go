@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/jobs/schedule"
 	"github.com/talos-provision/provision/internal/safety/approval"
@@ -147,6 +148,20 @@ type Record struct {
 	Probes []string `json:"probes,omitempty"`
 	// Workloads are those that had a Ready pod on the node before its turn. They stay until they are back.
 	Workloads *workloads.Baseline `json:"workloads,omitempty"`
+
+	// Fallback is the version that the node ran before, from the end of its installer until its turn has ended well.
+	// FallbackSchematic belongs to it.
+	Fallback          string `json:"fallback,omitempty"`
+	FallbackSchematic string `json:"fallbackSchematic,omitempty"`
+	// Recovers is true for a repair that boots a node from the network, because an upgrade has lost it.
+	Recovers bool `json:"recovers,omitempty"`
+	// Staged is true if the legacy API is to install during the next boot, when no file is open.
+	Staged bool `json:"staged,omitempty"`
+	// Installation identifies the partition STATE at the beginning of an upgrade of Talos.
+	Installation string `json:"installation,omitempty"`
+	// Promised is what the plan has said that the new image has. Lacks names those parts that the node has not reported.
+	Promised record.Contents `json:"promised,omitzero"`
+	Lacks    []string        `json:"lacks,omitempty"`
 
 	// NetBooted is true if the node has booted the target from the network, and must still install it.
 	NetBooted bool `json:"netBooted,omitempty"`

@@ -42,6 +42,9 @@ func (r *Runner) Survey(ctx context.Context) (Survey, error) {
 func (r *Runner) surveyNode(ctx context.Context, m Member) Machine {
 	machine := Machine{Member: m, ServesAPI: r.o.APIHost != "" && m.Host == r.o.APIHost}
 	machine.Running = r.inspect(ctx, m.Host)
+	if r.isLost(machine) {
+		machine.Running.Role = m.Fallback.Role
+	}
 	if machine.Running.Reached {
 		ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 		defer cancel()

@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -64,34 +64,14 @@ type nextBoot struct {
 
 // nextBootOf compares the entry that a node has booted with the one that it boots next.
 func nextBootOf(seen talos.Running, d talos.Details, ordered string) nextBoot {
-	b := nextBoot{ordered: ordered}
-	runs, _ := ParseVersion(seen.Version) // a plan holds a node without one
-	next, isTalos := entryVersion(d.DefaultEntry)
-	last, _ := entryVersion(d.BootedEntry)
-	api, _ := ChooseAPI(runs, false)
-	switch {
-	case !isTalos: // the first installer after a boot from a disk image sets the variable
-		b.unknown = d.DefaultEntryUnreadable || d.BootedEntry == ""
-	case strings.EqualFold(d.DefaultEntry, d.BootedEntry):
-		// Also after a boot from the network, which reports the entry that was the default then.
-	case last == runs:
-		b.unbooted = d.DefaultEntry
-	case next == runs, d.BootedEntry == "" && api == Legacy:
-		// The booted entry is missing, or stale after a kexec, so the default may be the one that runs. An old Talos does
-		// not wait between installing and rebooting, and its variable may be left from an earlier system.
-		b.unknown = true
-	default:
-		b.unbooted = d.DefaultEntry
-	}
-	return b
+	unbooted, unknown := verdict.FindUnbooted(seen.Version, d)
+	return nextBoot{unbooted: unbooted, unknown: unknown, ordered: ordered}
 }
 
-// entryVersion reads the name of a UKI, such as Talos-v1.13.9.efi, or Talos-v1.13.9~1.efi for a further one of that
-// version. systemd-boot reports names in lower case.
+// entryVersion reads the name of a UKI.
 func entryVersion(entry string) (Version, bool) {
-	name, isTalos := strings.CutPrefix(strings.ToLower(entry), "talos-")
-	name, _, _ = strings.Cut(strings.TrimSuffix(name, ".efi"), "~")
-	v, _ := ParseVersion(name) // another tag is no version that a node runs, or that is a target
+	tag, isTalos := verdict.EntryTag(entry)
+	v, _ := ParseVersion(tag) // another tag is no version that a node runs, or that is a target
 	return v, isTalos
 }
 
@@ -105,7 +85,7 @@ func (b nextBoot) needsOnlyReboot(image string, target Version) bool {
 const repeatHint = "repeat the command"
 
 var (
-	discardHint = advice.Format("drain it, and discard that installation with %s, which reboots it", advice.TalosctlDirect("rollback"))
+	discardHint = verdict.DiscardHint
 	bootHint    = advice.Format("drain it, and boot what is on its disk with %s", advice.TalosctlDirect("reboot"))
 )
 

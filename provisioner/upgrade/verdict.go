@@ -27,6 +27,7 @@ const (
 	VerdictNotReady       Verdict = "not ready"             // it rebooted, but it or one of its static pods does not become ready
 	VerdictWrongVersion   Verdict = "wrong version"         // it runs neither the previous version nor the target
 	VerdictWrongSchematic Verdict = "wrong schematic"       // it runs the target with another schematic
+	VerdictIncomplete     Verdict = "incomplete image"      // it runs the target, but lacks an extension or a kernel argument that the plan has promised
 	VerdictWrongCluster   Verdict = "wrong cluster"         // a node of another cluster responds at its address
 	VerdictOtherMachine   Verdict = "other machine"         // another machine responds at its address, with another SMBIOS UUID
 	VerdictCordon         Verdict = "cordon failed"         // Kubernetes did not accept the cordon
@@ -59,7 +60,7 @@ var resumeHint = advice.Resume.OnCluster()
 // remedies are for every verdict that is a failure.
 var remedies = map[Verdict]remedy{
 	VerdictRolledBack:     {advice.Format("the new version failed to boot, and Talos rolled back to the old one: check the machine's console while it boots the new version; %s installs it again", resumeHint), Drained},
-	VerdictNeverRebooted:  {advice.Format("something prevents the shutdown: check the machine's console; %s only reboots, and does not install again", resumeHint), Upgrading},
+	VerdictNeverRebooted:  {advice.Format("something prevents the shutdown: check the machine's console; %s only reboots, and does not install again; if the shutdown hangs again, %s power cycles it", resumeHint, advice.Resume.OnCluster("--bmc-rescue")), Upgrading},
 	VerdictInstaller:      {advice.Format("the last lines of the installer say why; %s installs again", resumeHint), Drained},
 	VerdictUnanswered:     {advice.Format("check %s; %s only installs again if the node has not installed the target", advice.Talosctl("logs", "machined"), resumeHint), Drained},
 	VerdictUnbooted:       {advice.Format("run the `talosctl` command that the failure names; %s then installs the target", resumeHint), Drained},
@@ -68,6 +69,7 @@ var remedies = map[Verdict]remedy{
 	VerdictNotReady:       {advice.Format("check %s and %s; %s waits for it again", advice.Talosctl("get", "machinestatus"), advice.Talosctl("services"), resumeHint), Verifying},
 	VerdictWrongVersion:   {advice.Format("someone else or an abandoned upgrade installed this version, or the node booted it from the network: check its boot order; %s installs again in an upgrade, and otherwise accepts it", resumeHint), Drained},
 	VerdictWrongSchematic: {advice.Format("the node got a different image from the one requested: check the registry or its mirror; %s installs again", resumeHint), Drained},
+	VerdictIncomplete:     {advice.Format("check %s and %s, and correct the schematic; %s accepts it, also for the other nodes", advice.Talosctl("get", "extensions"), advice.Talosctl("get", "cmdline"), resumeHint), Verifying},
 	VerdictWrongCluster:   {advice.Format("another machine has taken its address, or someone reinstalled it with other secrets; %s checks again", resumeHint), Verifying},
 	VerdictOtherMachine:   {advice.Format("another machine has taken its address: check DHCP and the inventory; %s checks again", resumeHint), Verifying},
 	VerdictCordon:         {advice.Format("check the Kubernetes API; %s retries", resumeHint), ""},
@@ -109,6 +111,10 @@ func (f *failure) chooseHint(r Record) advice.Hint {
 	switch {
 	case f.hint != nil:
 		return f.hint
+	case f.verdict == VerdictMaintenance && r.Fallback != "":
+		return advice.Format("%s; if its disk is there and only its config is lost, install it with %s, then run %s", advice.Text(r.fallback().Remedy(true)), advice.Install.OnCluster(), resumeHint)
+	case f.verdict == VerdictNetBoot && r.Recovers:
+		return advice.Format("its disk is unchanged: check the machine's console and the log of the boot services; %s boots it from the network again; or, %s", resumeHint, advice.Text(r.fallback().Remedy(false)))
 	case f.verdict == VerdictManifests && r.Config != "": // that job has ended
 		return manifestsHint(advice.ConfigApply.OnCluster())
 	}

@@ -73,8 +73,13 @@ func (n *node) uncordon(ctx context.Context) error {
 
 // rescueOrFail is called if the node is not as it should be when the time is over.
 func (n *node) rescueOrFail(ctx context.Context, verdict Verdict, seen talos.Running) (transition, error) {
-	if verdict == VerdictGone {
+	switch {
+	case verdict == VerdictGone:
 		return n.rescue(ctx, seen)
+	case verdict == VerdictNeverRebooted && seen.Stage != "running":
+		return n.rescueShutdown(ctx, seen)
+	case n.record.Image != "" && (verdict == VerdictRolledBack || verdict == VerdictWrongSchematic):
+		return transition{}, n.explainOldImage(verdict, seen)
 	}
 	return transition{}, Failure(verdict, "%s", describe(n.record, verdict, seen))
 }

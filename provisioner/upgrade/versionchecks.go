@@ -15,7 +15,7 @@ import (
 // another version than the cluster's. Without an answer, the version of the API stands for them.
 func (r *Runner) readStaticPods(ctx context.Context, s Survey) {
 	for i, m := range s.Machines {
-		if runs, known := m.version(); !known || m.Running.Role != ControlPlane || runs.compareMinor(r.o.Target) == 0 {
+		if runs, known := m.version(); !known || !m.Running.Reached || m.Running.Role != ControlPlane || runs.compareMinor(r.o.Target) == 0 {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
@@ -61,7 +61,7 @@ func checkStops(p planner, m Machine, n *PlanNode) (found []Finding) {
 	if maps.Copy(images, m.staticPods); m.Kubernetes != nil && m.Kubernetes.Kubelet != "" {
 		images[talos.Kubelet] = m.Kubernetes.Kubelet
 	}
-	if len(n.Stops) > 0 && server == "" && images[talos.Kubelet] == "" {
+	if len(n.Stops) > 0 && server == "" && images[talos.Kubelet] == "" && !m.recovers {
 		found = append(found, Find(CodeKubernetesUnsure, m.Name, "its Kubernetes version is unknown"))
 	}
 	if m.Running.Role == ControlPlane {

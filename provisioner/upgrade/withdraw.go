@@ -229,8 +229,11 @@ func (r *Runner) closeRecord(ctx context.Context, m Machine) error {
 	switch {
 	case over:
 		return n.enter(ctx, transition{State: Pending, Message: kinds.EndedWithout, Change: func(r *Record) { r.Cordoned = false }})
-	case last.Cordoned:
-		return n.update(ctx, func(r *Record) { r.Verdict, r.Error, r.Hint, r.Cordoned = last.Verdict, last.Error, last.Hint, false })
+	case last.Cordoned, last.Fallback != "":
+		return n.update(ctx, func(r *Record) {
+			r.Verdict, r.Error, r.Hint = last.Verdict, last.Error, last.Hint
+			r.Cordoned, r.Fallback = false, ""
+		})
 	}
 	return nil
 }

@@ -176,4 +176,6 @@ type UpgradeNode struct {
 	// Node object.
 	Cordoned       bool   `json:"cordoned,omitempty"`
 	KubernetesName string `json:"kubernetesName,omitempty"`
+	// Fallback is the version of Talos that it ran before, from the end of its installer until its turn has ended well.
+	Fallback string `json:"fallback,omitempty"`
 }

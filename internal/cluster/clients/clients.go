@@ -38,6 +38,7 @@ type Talos interface {
 	ProbeResolver(ctx context.Context, host string, timeout time.Duration) error
 	SandboxImage(ctx context.Context, host string) (string, error)
 	FailureCauses(ctx context.Context, host string) ([]string, error)
+	AwaitUpgradeFailure(ctx context.Context, host string) ([]string, error)
 	Redact(ctx context.Context, host, message string) (string, error)
 	VIPs(ctx context.Context, host string) ([]talos.VIP, error)
 	ResignVIPs(ctx context.Context, host string) error

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/cluster/probe"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
@@ -68,7 +69,7 @@ func failedRollout(f Facts) (found []web.Blocker) {
 			continue
 		}
 		b := web.Blocker{
-			Reason: n.Message, Nodes: []string{n.Node}, Run: f.Rollout.ID, Since: n.Since, Command: f.continueCommand(),
+			Reason: n.Message, Nodes: []string{n.Node}, Run: f.Rollout.ID, Since: n.Since, Command: cmp.Or(f.recoveryCommand(n.Node), f.continueCommand()),
 			Message: prefixed("the "+f.rolloutTitle()+" failed on "+n.Node, prefixed(n.Message, n.Error)),
 			Hint:    joinHints(n.Hint, f.withdrawalHint(store.SuspendedByFailure)),
 		}
@@ -82,6 +83,16 @@ func failedRollout(f Facts) (found []web.Blocker) {
 		found = append(found, b)
 	}
 	return found
+}
+
+// recoveryCommand returns the command that brings a node back which the last upgrade has lost, or "".
+func (f Facts) recoveryCommand(node string) string {
+	turn := first(f.Rollout.Nodes, func(n web.UpgradeNode) bool { return n.Node == node })
+	status := first(f.Nodes, func(n web.NodeStatus) bool { return n.Node == node })
+	if turn.Fallback == "" || !probe.MayNetBoot(status.Health) {
+		return ""
+	}
+	return record.Fallback{Cluster: f.Cluster, Node: node, Version: turn.Fallback}.Command().String()
 }
 
 // findBadCommits returns the range of commits with a config that has made a node unhealthy, or "". To resume would only

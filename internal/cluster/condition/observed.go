@@ -79,6 +79,8 @@ func unhealthy(f Facts) (found []web.Blocker) {
 			continue
 		case needsPowerOn(h):
 			b.Command = advice.PowerOn.Of(f.Cluster, f.findPoweredOff()...).String()
+		case f.recoveryCommand(issue.Node) != "":
+			b.Command = f.recoveryCommand(issue.Node)
 		case issue.Code == string(verdict.EtcdAlarm) && issue.Subject == "NOSPACE":
 			b.Command = advice.Defrag.Of(f.Cluster).String()
 		}

@@ -95,6 +95,15 @@ func Working(h web.NodeHealth) web.NodeHealth {
 // MayPowerOn reports whether a power-on is the remedy for a node that is off.
 func MayPowerOn(h web.NodeHealth) bool { return h.Reason != reasonStaleEtcd }
 
+func isLost(h web.NodeHealth) bool {
+	return h.Reason == reasonNoAnswer || h.Reason == reasonMaintenance
+}
+
+// MayNetBoot reports whether a node runs no config, although its BMC shows that it is powered on.
+func MayNetBoot(h web.NodeHealth) bool {
+	return isLost(h) && h.Power == string(bmc.On) && !h.Held
+}
+
 // Summary returns what all nodes with a reason have in common, or "".
 func Summary(reason string) string { return reasons[reason].summary }
 
@@ -173,6 +182,9 @@ func (n *node) completeHint(h web.NodeHealth) string {
 		return "the unfinished reinstallation " + n.record.Run + " has told it to wipe its system disk: unless it has run since, install it with `" + finish + "`"
 	}
 	hint := cmp.Or(h.Hint, reasons[h.Reason].hint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name, Host: n.vitals.Host}))
+	if isLost(h) {
+		hint = cmp.Or(n.known.FallbackRemedy(), hint)
+	}
 	if isSilent && n.known.Hold != nil && h.Hint == "" {
 		return "it is on hold, so somebody may be working on it; when they are done, run " + advice.Release.Of(n.Cluster, n.Name).Inline()
 	}

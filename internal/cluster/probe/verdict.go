@@ -149,6 +149,8 @@ func (c *cluster) health() web.ClusterHealth {
 	v.Findings = nil
 	for _, f := range c.verdict.Findings {
 		switch h := healths[f.Node]; {
+		case f.Code == verdict.Unbooted && h.Status == lifecycle.Progressing:
+			continue
 		case f.Status == verdict.Healthy:
 		case h.Status == lifecycle.Progressing, f.Node != "" && !h.Member, f.Node == "" && disturbed && f.Code != verdict.Expired:
 			continue

@@ -18,8 +18,10 @@ type Node struct {
 	// Installed means that its machine is known to have had a config of this cluster.
 	Installed bool
 	// Held means that somebody has put it on hold.
-	Held  bool
-	Talos talos.Running
+	Held bool
+	// Fallback is the remedy for a node that has not come back from an upgrade of Talos. It is empty for any other.
+	Fallback string
+	Talos    talos.Running
 	// Object is nil if the list of Nodes does not have it.
 	Object *Object
 }
@@ -69,6 +71,7 @@ func (n Node) findings(cluster string, listed, apiDown bool) []Finding {
 	if !r.Ready && len(found) == 0 { // each of the above also leaves a condition unmet
 		found = append(found, find(NotRunning, n.Name, "%s", DescribeStage(r)).about(SubjectStage))
 	}
+	found = append(found, n.findUnbooted()...)
 	return append(found, Convergence(advice.Subject{Cluster: cluster, Node: n.Name, Host: r.Host}, r)...)
 }
 
@@ -96,6 +99,9 @@ func (n Node) Absence(cluster string) Finding {
 	if f.Code == WrongCluster && n.Installed {
 		f.Text = "it was installed in this cluster, but has a different Talos CA than the inventory"
 		f.Hint = RotatedTalosCAHint.For(advice.Subject{Cluster: cluster})
+	}
+	if f.Code == Unreachable || f.Code == Maintenance {
+		f.Hint = n.Fallback
 	}
 	return f
 }

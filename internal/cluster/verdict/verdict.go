@@ -42,6 +42,7 @@ const (
 	Retrying      Code = "controller-retrying"
 	Diagnostic    Code = "diagnostic"
 	Cordoned      Code = "cordoned-by-provision"
+	Unbooted      Code = "unbooted-installation"
 
 	NetworkPodFailing  Code = "network-pod-failing"
 	NetworkPodsUnknown Code = "network-pods-unknown"
@@ -82,6 +83,7 @@ var meanings = map[Code]struct {
 	Retrying:      {Unknown, advice.Text("wait: a controller retries within 90 seconds")},
 	Diagnostic:    {Unhealthy, advice.Format("%s has the details; if its machine config is the cause, fix it and run %s", advice.Talosctl("get", "diagnostics", "-o", "yaml"), advice.ConfigApply.OnCluster())},
 	Cordoned:      {Healthy, advice.Format("if no job is changing it, %s continues the stopped one, or uncordons it", advice.Resume.OnCluster())},
+	Unbooted:      {Healthy, advice.Format("unless a rollout is about to reboot it, %s", DiscardHint)},
 
 	NetworkPodFailing:  {Unhealthy, advice.Format("if a change of the machine config is the cause, revert it and run %s, with --no-health if Talos' own check waits for the pod", advice.ConfigApply.OnCluster())},
 	NetworkPodsUnknown: {Healthy, advice.Text("check `kubectl get pods --all-namespaces`")},

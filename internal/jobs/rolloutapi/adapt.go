@@ -23,6 +23,7 @@ type Talos struct {
 	ManifestReader
 	NetworkProber
 	SandboxReader
+	UpgradeFollower
 	VIPReader
 }
 
@@ -44,6 +45,7 @@ func AdaptTalos(client any) Talos {
 		ManifestReader:  adapt.Or[ManifestReader](client, absent{}),
 		NetworkProber:   adapt.Or[NetworkProber](client, absent{}),
 		SandboxReader:   adapt.Or[SandboxReader](client, absent{}),
+		UpgradeFollower: adapt.Or[UpgradeFollower](client, absent{}),
 		VIPReader:       adapt.Or[VIPReader](client, absent{}),
 	}
 }

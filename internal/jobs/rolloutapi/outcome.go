@@ -23,6 +23,11 @@ type CauseReader interface {
 	Redact(ctx context.Context, host, message string) (string, error)
 }
 
+// UpgradeFollower is a Talos that can tell why an upgrade of the legacy API has failed.
+type UpgradeFollower interface {
+	AwaitUpgradeFailure(ctx context.Context, host string) ([]string, error)
+}
+
 // PodProber is a Kubernetes that shows whether a node can do its work.
 type PodProber interface {
 	// RunProbePod returns a *podprobe.Error unless a new pod starts on the node. For one that does, it joins
@@ -33,6 +38,9 @@ type PodProber interface {
 
 func (absent) SandboxImage(context.Context, string) (string, error) { return "", errors.ErrUnsupported }
 func (absent) FailureCauses(context.Context, string) ([]string, error) {
+	return nil, errors.ErrUnsupported
+}
+func (absent) AwaitUpgradeFailure(context.Context, string) ([]string, error) {
 	return nil, errors.ErrUnsupported
 }
 func (absent) Redact(context.Context, string, string) (string, error) {

@@ -223,12 +223,16 @@ func (u *Upgrade) plan(ctx context.Context) (upgrade.Plan, error) {
 	if err != nil {
 		return plan, err
 	}
+	if plan.Replaces != "" {
+		u.runID = u.runner.RunID()
+	}
 	u.addIdentities(&plan)
 	u.addStalePods(ctx, &plan)
 	u.checkSnapshotStorage(ctx, options, &plan)
 	plan.Findings = append(plan.Findings, u.effects.findings()...)
 	if u.kind().Version == rollout.TalosVersion {
 		plan.Findings = append(plan.Findings, checkReleased(u.Factory, options, plan)...)
+		plan.Findings = append(plan.Findings, u.checkExtensions(ctx, options, plan)...)
 		err = u.addUnapplied(ctx, &plan)
 	}
 	return plan, err

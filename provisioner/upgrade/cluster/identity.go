@@ -41,10 +41,14 @@ func (u *Upgrade) addIdentities(plan *upgrade.Plan) {
 		u.mu.Lock()
 		facts, seen := u.factsOfNode[p.Host]
 		u.mu.Unlock()
-		if !known || !seen {
+		isRepair := slices.ContainsFunc(p.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeRepair })
+		if !known || !seen && !isRepair {
 			continue // the plan already says that the node does not answer
 		}
-		err := u.live.ConfirmMachine(n, facts)
+		var err error
+		if seen { // otherwise only its BMC can tell
+			err = u.live.ConfirmMachine(n, facts)
+		}
 		if m := u.live.Machine(n); err == nil && m != nil && m.Conflict != "" {
 			err = errors.New(m.Conflict)
 		}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -20,15 +21,18 @@ type netBooter struct{ u *Upgrade }
 
 var _ upgrade.NetBoot = netBooter{}
 
-// node returns a node with the version that it will boot.
-func (b netBooter) node(name string, target upgrade.Version) (inventory.Node, error) {
+// node returns a node with the version that it will boot. A schematic replaces that of the inventory, unless it is empty.
+func (b netBooter) node(name string, target upgrade.Version, schematic string) (inventory.Node, error) {
 	n, err := b.u.live.Node(name)
 	n.TalosVersion = target.String()
+	if schematic != "" && schematic != n.SchematicID {
+		n.SchematicID, n.Schematic = schematic, nil
+	}
 	return n, err
 }
 
 func (b netBooter) May(name string, target upgrade.Version) error {
-	n, err := b.node(name, target)
+	n, err := b.node(name, target, "")
 	if err != nil {
 		return err
 	}
@@ -39,11 +43,28 @@ func (b netBooter) May(name string, target upgrade.Version) error {
 }
 
 func (b netBooter) Boot(ctx context.Context, name string, target upgrade.Version) error {
-	n, err := b.node(name, target)
+	turns, err := runStore(b).Records(ctx, b.u.Request.Cluster, b.u.runID)
+	if err != nil {
+		return err
+	}
+	var schematic string
+	if i := slices.IndexFunc(turns, func(r upgrade.Record) bool { return r.Node == name }); i >= 0 {
+		schematic = turns[i].Schematic
+	}
+	n, err := b.node(name, target, schematic)
 	if err != nil {
 		return err
 	}
 	return b.u.Controller.BootOver(ctx, n)
+}
+
+// selectsOnlyLostNodes reports whether an upgrade has lost each node of the request.
+func (u *Upgrade) selectsOnlyLostNodes() bool {
+	return !slices.ContainsFunc(u.live.Members(), func(n inventory.Node) bool {
+		m := u.live.Machine(n)
+		isLost := m != nil && m.Known.Fallback != nil && !m.RunsConfig()
+		return !isLost && !slices.Contains(u.exclude, n.Name)
+	})
 }
 
 // pullBootFiles downloads each version that the nodes of a plan will boot from the network.
@@ -59,11 +80,11 @@ func (u *Upgrade) pullBootFiles(ctx context.Context, plan upgrade.Plan) error {
 		}
 		for _, r := range begun {
 			if p.Action == upgrade.ActionResume && r.Node == p.Node { // the plan has no versions for such a node
-				p.Stops = []upgrade.Version{r.Target, plan.Target}
+				p.Stops, p.TargetSchematic = []upgrade.Version{r.Target, plan.Target}, r.Schematic
 			}
 		}
 		for _, stop := range p.Stops {
-			if n, err := (netBooter{u}).node(p.Node, stop); err == nil {
+			if n, err := (netBooter{u}).node(p.Node, stop, p.TargetSchematic); err == nil {
 				nodes = append(nodes, n)
 			}
 		}

@@ -118,6 +118,10 @@ func (t talosNodes) FailureCauses(ctx context.Context, host string) ([]string, e
 	return ask(ctx, t, host, clients.Talos.FailureCauses)
 }
 
+func (t talosNodes) AwaitUpgradeFailure(ctx context.Context, host string) ([]string, error) {
+	return ask(ctx, t, host, clients.Talos.AwaitUpgradeFailure)
+}
+
 func (t talosNodes) Redact(ctx context.Context, host, message string) (string, error) {
 	admin, err := t.admin(host)
 	if err != nil {

@@ -94,7 +94,12 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 	if o.NoDrain {
 		return o, nil
 	}
-	return o, u.reachKubernetes(ctx, &o)
+	if err := u.reachKubernetes(ctx, &o); err != nil {
+		return o, err
+	}
+	// The API may need the node that is lost. Such a node has no pods to evict, and `resume` uncordons it afterwards.
+	o.NoDrain = u.api == nil && o.NetBoot != nil && u.selectsOnlyLostNodes()
+	return o, nil
 }
 
 // timeouts returns the configured timeouts, with the changes that the request asks for.

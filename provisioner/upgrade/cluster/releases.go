@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -97,12 +98,21 @@ func readKeptReleases(file string) ([]upgrade.Version, time.Time, error) {
 }
 
 func fetchReleases(ctx context.Context, client *http.Client, factory string) ([]upgrade.Version, error) {
+	list, err := queryFactory(ctx, client, factory, "/versions")
+	if err != nil {
+		return nil, fmt.Errorf("query the Image Factory for its versions: %w", err)
+	}
+	return readReleases(bytes.NewReader(list))
+}
+
+// queryFactory returns one of the Image Factory's lists.
+func queryFactory(ctx context.Context, client *http.Client, factory, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, releasesTimeout)
 	defer cancel()
-	address := strings.TrimSuffix(factory, "/") + "/versions"
+	address := strings.TrimSuffix(factory, "/") + path
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
 	if err != nil {
-		return nil, fmt.Errorf("query the Image Factory for its versions: %w; check assets.factory", err)
+		return nil, fmt.Errorf("%w; check assets.factory", err)
 	}
 	if client == nil {
 		client = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment}}
@@ -110,13 +120,13 @@ func fetchReleases(ctx context.Context, client *http.Client, factory string) ([]
 	defer client.CloseIdleConnections()
 	response, err := client.Do(request)
 	if err != nil {
-		return nil, fmt.Errorf("query the Image Factory for its versions: %w; check assets.factory, the uplink and HTTPS_PROXY", err)
+		return nil, fmt.Errorf("%w; check assets.factory, the uplink and HTTPS_PROXY", err)
 	}
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("query the Image Factory for its versions: %s returned %s", address, response.Status)
+		return nil, fmt.Errorf("%s returned %s", address, response.Status)
 	}
-	return readReleases(io.LimitReader(response.Body, maxReleases))
+	return io.ReadAll(io.LimitReader(response.Body, maxReleases))
 }
 
 // readReleases reads the Image Factory's list, which is a JSON array of tags. It ignores tags that are no version.
