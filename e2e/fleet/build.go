@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"net/netip"
 
@@ -56,12 +55,9 @@ func (f *Fleet) startBMCs(ctx context.Context) error {
 		}
 		f.site = redfishtest.NewSite(listener, f.config.Log)
 	}
+	f.authority = authority
 	for _, m := range f.machines {
-		certificate, err := authority.Certificate(m.bmcIP.String())
-		if err != nil {
-			return err
-		}
-		if err := f.startBMC(ctx, m, certificate); err != nil {
+		if err := f.startBMC(ctx, m); err != nil {
 			return err
 		}
 		if err := ctx.Err(); err != nil {
@@ -72,7 +68,12 @@ func (f *Fleet) startBMCs(ctx context.Context) error {
 }
 
 // startBMC starts the BMC of a machine, unless it is down.
-func (f *Fleet) startBMC(ctx context.Context, m *Machine, certificate *tls.Certificate) error {
+func (f *Fleet) startBMC(ctx context.Context, m *Machine) (err error) {
+	if m.certificate == nil {
+		if m.certificate, err = f.authority.Certificate(m.bmcIP.String()); err != nil {
+			return err
+		}
+	}
 	if m.IPMI {
 		m.profile = redfishtest.Generic()
 	}
@@ -81,7 +82,7 @@ func (f *Fleet) startBMC(ctx context.Context, m *Machine, certificate *tls.Certi
 		Profile: m.profile, Machine: m, OnOverride: m.ledger.override, Username: bmcUsername, Password: m.Password,
 		Serial: m.Hardware.Serial, BoardSerial: m.Hardware.BoardSerial, ChassisSerial: m.Hardware.ChassisSerial,
 		UUID: m.Hardware.UUID, Model: m.Hardware.Model, MACs: m.Hardware.MACs,
-		PowerLag: lag, SessionTimeout: f.config.SessionTimeout, Certificate: certificate, RequestLimit: f.config.requestLimit(), Log: f.config.Log,
+		PowerLag: lag, SessionTimeout: f.config.SessionTimeout, Certificate: m.certificate, RequestLimit: f.config.requestLimit(), Log: f.config.Log,
 	})
 	m.misbehaveBMC()
 	if m.Has(BMCDown) || m.NoBMC {
@@ -90,7 +91,6 @@ func (f *Fleet) startBMC(ctx context.Context, m *Machine, certificate *tls.Certi
 	if m.IPMI {
 		return m.startIPMI(ctx)
 	}
-	var err error
 	if f.site != nil {
 		err = f.site.Attach(m.bmcIP, m.bmc)
 	} else {

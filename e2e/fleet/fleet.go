@@ -68,7 +68,8 @@ type Fleet struct {
 	config     Config
 	relay      *firmware.Relay
 	factory    *factory
-	site       *redfishtest.Site // nil if each BMC has its own listener
+	site       *redfishtest.Site      // nil if each BMC has its own listener
+	authority  *redfishtest.Authority // of the BMCs
 	teller     *teller
 	machines   []*Machine
 	clusters   talosnode.Clusters

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"crypto/tls"
 	"log/slog"
 	"net/netip"
 	"sync"
@@ -91,6 +92,9 @@ type Machine struct {
 	ledger  ledger
 	cards   []Card
 	lease   lease // only the running machine uses it
+	// certificate is that of its BMC. repairs counts the swaps of its parts.
+	certificate *tls.Certificate
+	repairs     int
 	// onBridge is its address in a Rack. Only the running machine uses it.
 	onBridge netip.Addr
 	// foreigner is another machine at this machine's address.

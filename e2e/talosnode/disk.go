@@ -16,6 +16,8 @@ type DiskState struct {
 	Device string
 	// Volume identifies the partition STATE. Each installation creates a new one.
 	Volume string
+	// InstalledOn is the UUID of the board that the installation has first run on, if it has moved since.
+	InstalledOn string
 	// Version and Schematic belong to the installed system that boots next.
 	Version, Schematic string
 	// PreviousVersion and PreviousSchematic belong to the other boot slot after an upgrade.

@@ -57,7 +57,9 @@ func (c *cluster) findPeers(nodes []nodeInfo) error {
 	at := map[string]*peer{}
 	for _, p := range slices.Backward(c.sorted) {
 		for _, address := range p.ips() {
-			at[address] = p
+			if other := at[address]; other == nil || p.up || !other.up { // a new machine may have the address of one that has left
+				at[address] = p
+			}
 		}
 	}
 	for i, n := range nodes {

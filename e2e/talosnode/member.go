@@ -14,8 +14,11 @@ import (
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
-// key identifies the node within its cluster.
+// key identifies the node within its cluster. An installation keeps it when its disk moves to another board.
 func (s *system) key() string {
+	if installed := s.disk().InstalledOn; installed != "" {
+		return installed
+	}
 	if s.node.cfg.UUID != "" {
 		return s.node.cfg.UUID
 	}
