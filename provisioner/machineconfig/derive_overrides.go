@@ -40,6 +40,9 @@ func (c Config) OverriddenBy(n inventory.Node, files []string) (all []Override) 
 		}
 		for _, s := range l.said[i].sets {
 			w, lost := l.loss(i, s)
+			if !lost {
+				w, lost = l.repeater(i, s)
+			}
 			add(s, w, lost)
 		}
 		for _, s := range l.said[i].deletes {
@@ -48,6 +51,20 @@ func (c Config) OverriddenBy(n inventory.Node, files []string) (all []Override) 
 		}
 	}
 	return slices.Compact(all)
+}
+
+// repeater returns the later patch that deletes the list of a statement, although the config has its value. Adoption does
+// that to give a list the order that runs.
+func (l layering) repeater(i int, s statement) (w winner, found bool) {
+	if !s.listed {
+		return w, false
+	}
+	w, found = l.lastWord(i+1, true, func(other statement) bool { return other.covers(s) })
+	if !found || w.how != deletesIt {
+		return w, false
+	}
+	w.how = "replaces the list to keep its order, so an edit has no effect until you reorder configPatches and delete that copy"
+	return w, true
 }
 
 // restorer returns the first later patch that sets what a statement deletes.

@@ -48,6 +48,10 @@ func TestI9AdoptionListsWhatItOverridesWithoutValues(t *testing.T) {
 				"theirs.yaml:7 machine.features.kubePrism: all/20-settings.yaml sets it again",
 			},
 		},
+		"v1.12": {
+			"machine: {certSANs: [a.example, b.example]}", "machine: {certSANs: [b.example]}",
+			[]string{"theirs.yaml:1 machine.certSANs: all/10-removed.yaml replaces the list to keep its order, so an edit has no effect until you reorder configPatches and delete that copy"},
+		},
 		"v1.14": {
 			inKind("RegistryAuthConfig", "name: ghcr.io\nusername: me\npassword: hunter1"),
 			inKind("RegistryAuthConfig", "name: ghcr.io\nusername: me\npassword: hunter2\n---\n") + inKind("SysctlConfig", `params: {vm.swappiness: "10"}`),

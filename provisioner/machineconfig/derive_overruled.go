@@ -16,7 +16,7 @@ func (all *votes) markIdle(elected []vote) {
 	}
 	for i, v := range elected {
 		e := v.edits[0]
-		elected[i].idle = !v.network && e.value != nil && !e.hasImage() && !slices.ContainsFunc(installerImages, e.contains) &&
+		elected[i].idle = !v.network && e.value != nil && !e.remove && !e.hasImage() && !slices.ContainsFunc(installerImages, e.contains) &&
 			!slices.ContainsFunc(voters[v.id()], func(o vote) bool { return o.hasEffectOn(o.running) })
 	}
 }

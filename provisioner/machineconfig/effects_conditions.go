@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"gopkg.in/yaml.v3"
 )
 
@@ -39,7 +40,7 @@ var (
 	onWorker = &condition{"on a worker", func(c comparison, _ difference) bool { return !c.after.ControlPlane() }}
 
 	documentRemoved = &condition{"the document is removed", func(_ comparison, d difference) bool { return len(d.path) == 0 && d.after == nil }}
-	volumeExists    = &condition{"the volume exists", func(_ comparison, d difference) bool { return d.volumeExists() }}
+	volumeExists    = &condition{"the volume exists", comparison.hasVolume}
 	onWholeDisk     = &condition{"`volumeType` is `disk`", func(c comparison, d difference) bool {
 		return d.volumeExists() && scalar(c.before.root(d.id()), "volumeType") == "disk"
 	}}
@@ -76,7 +77,7 @@ func otherMarks(of func(tree) []Mark) *condition {
 func otherInVolume(standard string, path ...string) *condition {
 	return &condition{anotherValue, func(c comparison, d difference) bool {
 		of := func(s side) string { return cmp.Or(scalar(s.root(d.id()), path...), standard) }
-		return d.volumeExists() && of(c.before) != of(c.after)
+		return c.hasVolume(d) && of(c.before) != of(c.after)
 	}}
 }
 
@@ -122,6 +123,26 @@ func (d difference) reachesDevice() bool {
 // without a document, except the image cache.
 func (d difference) volumeExists() bool {
 	return len(d.path) > 0 || d.kind == "VolumeConfig" && d.name != "IMAGECACHE"
+}
+
+// volumeLabels are how the labels of partitions begin, by the kind of their volume (pkg/machinery/constants).
+var volumeLabels = map[string]string{
+	"UserVolumeConfig": constants.UserVolumePrefix, "RawVolumeConfig": constants.RawVolumePrefix, "SwapVolumeConfig": constants.SwapVolumePrefix,
+}
+
+// hasVolume is false for a volume of the running config that the node is known to lack, as after the swap of its disk.
+func (c comparison) hasVolume(d difference) bool {
+	hw, volume := c.before.of().facts.hardware, c.before.root(d.id())
+	prefix, isProvisioned := volumeLabels[d.kind]
+	switch {
+	case !d.volumeExists():
+		return false
+	case !isProvisioned, len(hw.Volumes) == 0:
+		return true
+	case scalar(volume, "volumeType") == "disk":
+		return hw.MayMatchDisk(scalar(volume, "provisioning", "diskSelector", "match"))
+	}
+	return hw.HasPartition(prefix + d.name)
 }
 
 // systemVolumes are those without which Talos does not boot.

@@ -29,7 +29,7 @@ func (b *builder) install() {
 	b.keep("machine.install.extraKernelArgs", legacy.InstallExtraKernelArgs)                                                                  //nolint:staticcheck // the legacy form
 	b.keep("machine.install.extensions", each(legacy.InstallExtensions, func(e v1alpha1.InstallExtensionConfig) string { return e.Image() })) //nolint:staticcheck // the legacy form
 	switch selector, err := diskSelectorOf(legacy); {
-	case err != nil, document != nil: // Talos refuses both
+	case err != nil, document != nil, isUnlistedLink(legacy): // Talos refuses the first two
 		b.keep("machine.install", without(encode(legacy), "extraKernelArgs", "extensions"))
 	case !selector.IsZero(): // without a disk, nothing is installed
 		b.addInstall(legacy.Image(), selector, legacy.Zero())
@@ -39,6 +39,14 @@ func (b *builder) install() {
 func (b *builder) addInstall(image string, selector cel.Expression, wipe bool) {
 	b.add(runtime.UnattendedInstallConfigKind, "", "installer", object("image", image),
 		"provisioning", object("diskSelector", object("match", b.hw.diskMatch(selector)), "wipe", wipe))
+}
+
+// isUnlistedLink reports whether the install disk is a link that no selector finds, such as /dev/mapper/mpatha. Talos only
+// lists those below /dev/disk (internal/app/machined/pkg/controllers/block/symlinks.go).
+func isUnlistedLink(i *v1alpha1.InstallConfig) bool {
+	folder := path.Dir(path.Clean(i.Disk()))
+	isLink := strings.HasPrefix(folder, "/dev/")
+	return i.InstallDiskSelector == nil && isLink && !strings.HasPrefix(folder, "/dev/disk/")
 }
 
 // diskSelectorOf returns the expression for diskSelector, which has priority, or else for disk.
@@ -67,6 +75,17 @@ func DiskAt(path string) string {
 // DiskAtEitherPath is DiskAt for a template, which may print a device path for one node and a symlink for the next.
 func DiskAtEitherPath(path string) string {
 	return fmt.Sprintf("disk.dev_path == %q || %[1]q in disk.symlinks", path)
+}
+
+// MayMatchDisk is false if an expression is known to select no disk.
+func (hw Hardware) MayMatchDisk(match string) bool {
+	selector, err := cel.ParseBooleanExpression(match, celenv.DiskLocator())
+	return err != nil || len(hw.disks(selector)) > 0
+}
+
+// HasPartition reports whether Talos has discovered a partition with a label.
+func (hw Hardware) HasPartition(label string) bool {
+	return slices.ContainsFunc(hw.Volumes, func(v *blockpb.DiscoveredVolumeSpec) bool { return v.GetPartitionLabel() == label })
 }
 
 // disks returns the disks that a selector matches.

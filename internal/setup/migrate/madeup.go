@@ -58,10 +58,13 @@ func (c *cluster) addMadeUpNodes() {
 	for _, n := range existing {
 		c.admit(makeUp(n.Node, "a new "+n.MachineType()), tried)
 	}
-	if last := existing[len(existing)-1]; !last.isWorker() && last.hasLayersByRole() {
-		worker := makeUp(last.Node, "a new worker")
+	if last := existing[len(existing)-1]; !last.isWorker() {
+		worker, unproven := makeUp(last.Node, "a new worker"), maps.Clone(c.unproven)
 		worker.Labels["role"] = "worker"
 		c.admit(worker, tried)
+		if !last.hasLayersByRole() { // its patches may be for control planes only
+			c.unproven = unproven
+		}
 	}
 	for _, n := range c.makeUpForEmptyDirectories(existing[len(existing)-1]) {
 		c.admit(n, tried)

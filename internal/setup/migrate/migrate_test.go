@@ -150,6 +150,17 @@ func TestAClusterWithoutWorkersCanStillGetOne(t *testing.T) {
 	}
 }
 
+func TestTheFirstWorkerKeepsTheOldDefaultsIfThePatchesAreListedFiles(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "v1.13", files{defaults: "configPatches: [../../c/all/a.yaml]\n", "c/all/a.yaml": maxPods, "nodes/k8s/w1.yaml": "serial: S3\nlabels: {role: controlplane}\n"})
+	unmigrated := newSite(t, "v1.13", files{"c/all/a.yaml": maxPods})
+	s.migrate()
+	s.write(files{"nodes/k8s/w2.yaml": "serial: S4\nlabels: {role: worker}\n"})
+	if changed := differences(unmigrated.configs()["k8s/w1"], s.configs()["k8s/w2"]); !slices.Equal(changed, []string{"HostnameConfig.hostname"}) {
+		t.Errorf("the new worker differs in %q", changed)
+	}
+}
+
 func TestAPatchOfAnotherClusterIsNeverChanged(t *testing.T) {
 	t.Parallel()
 	const other = "serial: S9\nlabels: {role: worker}\nconfigPatches: [../../common/]\n"

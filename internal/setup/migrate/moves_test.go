@@ -82,7 +82,7 @@ func TestAMigratedDiskSelectorMatchesOnlyTheOldDisk(t *testing.T) {
 	t.Parallel()
 	disks := []*blockpb.DiskSpec{
 		{DevPath: "/dev/sda", Model: "DATA", Serial: "D1", Transport: "sata", Size: 4e12},
-		{DevPath: "/dev/sdb", Model: "SYS 1", Serial: "S3", Transport: "sata", Size: 2e11, Symlinks: []string{"/dev/disk/by-id/w1", "/dev/mapper/boot"}},
+		{DevPath: "/dev/sdb", Model: "SYS 1", Serial: "S3", Transport: "sata", Size: 2e11, Symlinks: []string{"/dev/disk/by-id/w1"}},
 	}
 	for name, layers := range map[string][2]string{
 		"a selector after a disk":   {"disk: /dev/sda", "diskSelector: {model: 'SYS*'}"},
@@ -90,7 +90,7 @@ func TestAMigratedDiskSelectorMatchesOnlyTheOldDisk(t *testing.T) {
 		"two halves of a selector":  {"diskSelector: {model: 'SYS*'}", "diskSelector: {type: ssd}"},
 		"an image after a selector": {"diskSelector:\n      serial: {{ .serial | quote }}", "image: r.example/installer:v1.14.1"},
 		"either in a template":      {"{{- if .data.small }}\n    disk: /dev/sdb\n    {{- else }}\n    diskSelector: {serial: '{{ .serial }}'}\n    {{- end }}", "bootloader: true"},
-		"a symlink":                 {"disk: /dev/mapper/boot", "wipe: false"},
+		"a symlink":                 {"disk: /dev/disk/by-id/w1", "wipe: false"},
 		"a symlink from a template": {`disk: {{ print "/dev/disk/by-id/" .name }}`, "bootloader: true"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -108,6 +108,15 @@ func TestAMigratedDiskSelectorMatchesOnlyTheOldDisk(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestAnInstallDiskThatNoSelectorFindsStays(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "v1.13", files{defaults: folders + "installDisk: null\n", "c/all/a.yaml": "machine: {install: {disk: /dev/mapper/mpatha}}"})
+	s.migrate()
+	if config := providerOf(s.configs()["k8s/w1"]); config.UnattendedInstallConfig() != nil || config.Machine().Install().Disk() != "/dev/mapper/mpatha" {
+		t.Errorf("it installs to %q, or by %v", config.Machine().Install().Disk(), config.UnattendedInstallConfig())
 	}
 }
 
