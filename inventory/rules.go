@@ -52,6 +52,7 @@ const (
 	RuleNoNetmask      Rule = "no-netmask"
 	RuleTimeServerName Rule = "time-server-name"
 	RuleVLANUnused     Rule = "vlan-unused"
+	RuleNICUnlisted    Rule = "nic-unlisted"
 	RuleVLANNowhere    Rule = "vlan-without-interface"
 	RuleVLANName       Rule = "vlan-name-too-long" // never reported, because Talos shortens such a name
 	RuleBond           Rule = "invalid-bond"
@@ -191,6 +192,7 @@ var ruleInfos = []RuleInfo{
 	{RuleGatewayOutside, Error, "ip and gateway are not in the same subnet."},
 	{RuleNoNetmask, Error, "A node has an ip without a netmask."},
 	{RuleTimeServerName, Warning, "ntp is a hostname: a job omits it from ip=, and in static files Talos drops ip= and vlan= because of it."},
+	{RuleNICUnlisted, Warning, "interface or bond.members has a MAC that macs lacks, although it has others of that maker, as after a swap of the board."},
 	{RuleVLANUnused, Warning, "A node has a vlan without an ip and boots without the vlan."},
 	{RuleVLANNowhere, Error, "A node with Talos 1.9 has a vlan, and interface is not a NIC name."},
 	{RuleBond, Error, "A bond has no members, has a NIC twice, is defined twice, or has a bond= that Talos cannot parse."},

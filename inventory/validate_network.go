@@ -9,7 +9,7 @@ import (
 )
 
 // networkRules check the model of a node's network.
-var networkRules = []func(Node, Network) Findings{vlanFits, bondFits, vipFits, routeGiven, namesLast}
+var networkRules = []func(Node, Network) Findings{vlanFits, bondFits, vipFits, routeGiven, namesLast, cardsExist}
 
 func networkFits(n Node) Findings {
 	if _, _, err := n.bond(); err != nil {
@@ -71,6 +71,26 @@ func vipFits(n Node, w Network) Findings {
 		return n.report(RuleVIPTaken, "vip", "choose an address between them", "the VIP %s is the first or the last address of the network %s", n.VIP, w.Address.Masked())
 	}
 	return nil
+}
+
+// cardsExist reports a MAC that is left from a replaced board or NIC. One of another maker may be an add-in card, which
+// many BMCs do not list.
+func cardsExist(n Node, _ Network) Findings {
+	const oui = len("00:00:00")
+	listed := cardMACs(n.MACs...)
+	var findings Findings
+	check := func(key string, cards ...string) {
+		for _, mac := range cardMACs(cards...) {
+			sameMaker := mac != "" && slices.ContainsFunc(listed, func(other string) bool { return strings.HasPrefix(other, mac[:oui]) })
+			if sameMaker && !slices.Contains(listed, mac) {
+				findings = append(findings, n.report(RuleNICUnlisted, key, "after a repair, name the new NIC; if the machine does have this one, add it to macs",
+					"%s uses the NIC %s, which is none of its macs", n.Name, mac)...)
+			}
+		}
+	}
+	check("interface", n.Interface)
+	check("bond.members", n.Bond.Members...)
+	return findings
 }
 
 // cardMACs returns the MACs among cards that are given by their name or their MAC.

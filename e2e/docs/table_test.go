@@ -9,6 +9,8 @@ var rules = []rule{
 	// understand them. Other pages execute them.
 	{page: "docs/reference/cli/*", match: re(`.*`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationParses"},
 
+	{page: "docs/nodes.md", match: re(`.*`), way: elsewhere, by: "TestEveryProcedureForNodesEndsHealthyAndKeepsTheDataDisks"},
+	{page: "docs/operations.md#move-to-another-host", match: re(`.*`), way: elsewhere, by: "TestEveryProcedureForNodesEndsHealthyAndKeepsTheDataDisks"},
 	{page: "docs/managed-from-git.md", match: re(`.*`), way: elsewhere, by: "TestTheManualLeadsFromAnEmptyFolderToAClusterManagedFromGit"},
 	{page: "README.md", match: re(`provision (plan|config diff)`), way: elsewhere, by: "TestTheReadmeShowsRealFilesAndOutput"},
 	{page: "README.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestTheReadmeTakesARackToReady"},
@@ -60,8 +62,6 @@ var rules = []rule{
 	{page: "docs/bmc.md", match: re(`provision (bmc|console) .*`), way: elsewhere, by: "TestTheCommandsOfTheBMCPageRun"},
 
 	// These pages need a cluster that `cluster init` has laid out, and more hardware.
-	{page: "docs/nodes.md#add-a-node", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestANewNodeStopsNothingAndOneCommitTakesItToReady"},
-	{page: "docs/nodes.md#replace-a-system-disk", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestAReplacedDiskIsNoticedAndTheNewOneProposed"},
 
 	// Tasks on a running cluster. These fleets have no Kubernetes API, hence --no-drain.
 	{page: "docs/secrets.md", match: re(`provision init --sops`), way: executed,

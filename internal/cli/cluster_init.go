@@ -124,7 +124,7 @@ func (s *session) initConfigs(ctx context.Context, name string, f clusterInitFla
 	if err := f.refuseSwitches(); err != nil {
 		return err
 	}
-	cluster, err := f.cluster(layout.New(s.tree, name, nil), s.config.Upgrade.Registry)
+	cluster, err := f.cluster(layout.New(s.tree, name, nil), s.config.Upgrade.Registry, true)
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 // initCluster writes the cluster's files, and then the inventory that names them. Everything that can be
 // checked without the files is checked first.
 func (s *session) initCluster(ctx context.Context, c *clusterAnswers, f clusterInitFlags, configs *layout.Configs) error {
-	cluster, err := f.cluster(c.Layout, s.config.Upgrade.Registry)
+	cluster, err := f.cluster(c.Layout, s.config.Upgrade.Registry, c.inputs == nil)
 	if err != nil {
 		return err
 	}
@@ -258,16 +258,23 @@ func (s *session) generate(cluster machineconfig.Cluster) (files machineconfig.F
 	return files, err
 }
 
-// cluster returns the cluster that the flags and its nodes describe.
-func (f clusterInitFlags) cluster(l *layout.Layout, registry string) (machineconfig.Cluster, error) {
-	nodes := l.Nodes
+// cluster returns the cluster that the flags and its nodes describe. Only whole configs name an image, which all nodes
+// of a role then share. A generated config has that of its node.
+func (f clusterInitFlags) cluster(l *layout.Layout, registry string, writesWholeConfigs bool) (machineconfig.Cluster, error) {
+	nodes, sameImage, sameVersion := l.Nodes, l.Nodes, l.Nodes
+	if !writesWholeConfigs {
+		sameImage = nil
+	}
+	if generated := l.Where((*layout.Node).GeneratesConfig); len(generated) > 0 && !writesWholeConfigs { // it has its version contract
+		sameVersion = generated[:1]
+	}
 	c := machineconfig.Cluster{
 		Name: l.Name, Endpoint: f.endpoint, TalosVersion: f.talos, KubernetesVersion: f.kubernetes, Registry: registry,
 		InstallDisk: f.disk, Schematic: f.schematic, Secrets: f.secrets, PodSubnet: f.pods, ServiceSubnet: f.services,
 	}
 	var err error
 	if c.TalosVersion == "" {
-		if c.TalosVersion, err = commonValue(nodes, "talosVersion", "--talos-version", func(n inventory.Node) string { return n.TalosVersion }); err != nil {
+		if c.TalosVersion, err = commonValue(sameVersion, "talosVersion", "--talos-version", func(n inventory.Node) string { return n.TalosVersion }); err != nil {
 			return c, err
 		}
 		if c.TalosVersion == "" {
@@ -275,11 +282,11 @@ func (f clusterInitFlags) cluster(l *layout.Layout, registry string) (machinecon
 		}
 	}
 	if c.Schematic == "" {
-		if c.Schematic, err = commonValue(nodes, "schematicID", "--schematic, and the image of other nodes in a patch", func(n inventory.Node) string { return n.SchematicID }); err != nil {
+		if c.Schematic, err = commonValue(sameImage, "schematicID", "--schematic, and the image of other nodes in a patch", func(n inventory.Node) string { return n.SchematicID }); err != nil {
 			return c, err
 		}
 	}
-	if c.SecureBoot, err = commonValue(nodes, "secureBoot", "the image of other nodes in a patch", func(n inventory.Node) bool { return n.SecureBoot }); err != nil {
+	if c.SecureBoot, err = commonValue(sameImage, "secureBoot", "the image of other nodes in a patch", func(n inventory.Node) bool { return n.SecureBoot }); err != nil {
 		return c, err
 	}
 	for _, n := range nodes {

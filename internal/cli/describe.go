@@ -141,8 +141,12 @@ func printDetail(w io.Writer, d web.NodeDetail) error {
 	if tables == nil {
 		say(w, "\nDisks and NICs are known once a job has seen the node in maintenance.\n")
 	}
+	source := "Talos"
+	if r := d.Record; r != nil && r.Hardware != nil && !r.Hardware.Seen.IsZero() { // a disk may have been swapped since
+		source += " on " + r.Hardware.Seen.Local().Format(time.DateOnly)
+	}
 	for _, t := range tables {
-		if err := printHardware(w, t, "Talos"); err != nil {
+		if err := printHardware(w, t, source); err != nil {
 			return err
 		}
 	}

@@ -32,6 +32,7 @@ type discoverFlags struct {
 	timeout                                                       time.Duration
 	basicAuth, insecure, pin, write, install                      bool
 	changed                                                       func(flag string) bool
+	held                                                          map[string]bool // by cluster/name
 	completion                                                    completion
 }
 
@@ -46,6 +47,9 @@ have gets a new node file. If a node has this bmc.address, or is recognised and 
 none, the missing values are added to its file. Without --write, discover only shows
 what it would write.
 See ` + wording.ManualURL("inventory.md#discover-servers") + `
+
+If a node is on hold, and its board, a NIC or the whole server was replaced, discover shows
+the values that have changed. With --write, it asks before it replaces them in the file.
 
 With --complete, a new node also gets a role, the next free address of the cluster's
 range, and the network, NIC and install disk that its siblings have. An address is free
@@ -80,9 +84,10 @@ and need your decision, and the others were written.`,
 	f.addBMCFlags(p)
 	p.StringVar(&f.nameFormat, "name-format", "node-%02d", "name pattern for new nodes; numbering continues after the highest number in the cluster")
 	p.BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next installation of the cluster includes them")
-	p.BoolVar(&f.pin, "pin", false, "save the key that each BMC presents as bmc.fingerprint, unless the node has one")
+	p.BoolVar(&f.pin, "pin", false, "save the key that each BMC presents as bmc.fingerprint, unless the node has one and is not on hold")
 	f.completion.addFlags(p)
 	p.BoolVar(&f.write, "write", false, "write the files, instead of showing what would be written")
+	a.addYes(c, "with --write: replace the serials and MACs of a held node without asking")
 	return c
 }
 
@@ -134,13 +139,14 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 	if err := f.completion.prepare(ctx, s, f.changed); err != nil {
 		return err
 	}
+	f.held = s.findHeldNodes(ctx)
 	seen, fields, stopped, err := s.scanBMCs(ctx, f)
 	if err != nil {
 		return err
 	}
 	d := &discoveryResult{app: a, dir: s.config.Inventory, stopped: stopped}
 	d.report, err = discovery.Propose(seen, s.tree, discovery.Options{
-		Inventory: s.config.Inventory, Cluster: a.flags.cluster, NameFormat: f.nameFormat, BMC: fields, Install: f.install, Pin: f.pin,
+		Inventory: s.config.Inventory, Cluster: a.flags.cluster, NameFormat: f.nameFormat, BMC: fields, Install: f.install, Pin: f.pin, Held: f.held,
 	})
 	if err == nil && f.completion.complete {
 		err = f.completion.apply(s, &d.report)
@@ -148,7 +154,34 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 	if err != nil {
 		return &statusError{exitUsage, err.Error()}
 	}
+	if f.write && !stopped {
+		if err := d.confirmRepairs(ctx); err != nil {
+			return err
+		}
+	}
 	return d.conclude(f.write, s.asJSON)
+}
+
+// findHeldNodes returns those that a person holds. Without the state there are none, and a changed machine is a conflict.
+func (s *session) findHeldNodes(ctx context.Context) map[string]bool {
+	held := map[string]bool{}
+	if len(s.tree.Nodes) == 0 {
+		return held
+	}
+	err := s.withDaemon(ctx, optionalState, func(ctx context.Context, d client) error {
+		known, err := d.Machines(ctx)
+		if err != nil {
+			return err
+		}
+		for i, machine := range known.FindAll(s.tree.Nodes) {
+			held[s.tree.Nodes[i].ID()] = machine.Hold != nil && !machine.Hold.Removed
+		}
+		return nil
+	})
+	if err != nil {
+		say(s.errOut, "warning: the holds cannot be read, so no file follows a repaired machine: %v\n", err)
+	}
+	return held
 }
 
 // scanBMCs asks the BMCs of the flags. fields are the settings that a node needs for its BMC.
@@ -210,7 +243,11 @@ func (a *app) discoverJobs(ctx context.Context, f discoverFlags, c settings.File
 			jobs = append(jobs, discovery.Job{Target: t, BMC: f.applyTo(defaults)})
 		}
 		for _, n := range nodes { // a BMC of several systems has several nodes
-			jobs = append(jobs, discovery.Job{Target: t, BMC: f.applyTo(n.BMC), Node: n})
+			login := f.applyTo(n.BMC)
+			if f.pin && f.held[n.ID()] { // a new board has a new key
+				login.Fingerprint = ""
+			}
+			jobs = append(jobs, discovery.Job{Target: t, BMC: login, Node: n})
 		}
 	}
 	return jobs, f.newFields(defaults), a.checkAccounts(ctx, jobs)

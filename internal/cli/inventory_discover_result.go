@@ -2,14 +2,18 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/discovery"
 )
@@ -39,6 +43,29 @@ func (d *discoveryResult) conclude(write, asJSON bool) error {
 		return err
 	}
 	return d.status(answered)
+}
+
+// confirmRepairs asks before a node is tied to another machine, because later jobs may wipe that one.
+func (d *discoveryResult) confirmRepairs(ctx context.Context) error {
+	repaired := slices.DeleteFunc(slices.Clone(d.report.Proposals), func(p discovery.Proposal) bool { return len(p.Repairs) == 0 || p.Action != discovery.Patch })
+	if len(repaired) == 0 || d.flags.yes {
+		return nil
+	}
+	for _, p := range repaired {
+		sayRepairs(d.errOut, p)
+	}
+	if !d.terminal {
+		return &statusError{exitRefused, "nothing was written: compare these values with the labels of the new parts, and confirm them with --yes"}
+	}
+	say(d.errOut, "\nCompare them with the labels of the new parts, which the files then name.\nContinue? Type yes: ")
+	return d.askYes(ctx)
+}
+
+func sayRepairs(w io.Writer, p discovery.Proposal) {
+	say(w, "\n%s is on hold, and the machine behind its BMC %s has changed:\n", p.Name, p.Address)
+	for _, repair := range p.Repairs {
+		say(w, "  %s\n", repair)
+	}
 }
 
 // status returns the error with the exit status, and nil for 0.
@@ -113,6 +140,11 @@ func (d *discoveryResult) print(write bool, answered int) error {
 		}
 	}
 	d.printChassis()
+	for _, p := range d.report.Proposals {
+		if asked := write && !d.flags.yes; len(p.Repairs) > 0 && !asked {
+			sayRepairs(d.out, p)
+		}
+	}
 	d.printProblems()
 	if !write {
 		for _, c := range d.report.Changes {
@@ -124,6 +156,11 @@ func (d *discoveryResult) print(write bool, answered int) error {
 	switch {
 	case len(d.written) > 0:
 		say(d.out, "written to %s: %s\n", d.dir, strings.Join(d.written, ", "))
+		for _, p := range d.report.Proposals {
+			if len(p.Repairs) > 0 && slices.Contains(d.written, p.File) {
+				say(d.out, "next: commit and push %s, and then run %s\n", p.File, advice.Release.Of(p.Node.Cluster, p.Name).Inline())
+			}
+		}
 	case !write && len(d.report.Changes) > 0 && !d.stopped:
 		say(d.out, "nothing was written: pass --write to write these files to %s\n", d.dir)
 	}
@@ -229,6 +266,7 @@ type bmcJSON struct {
 	Fields  []discovery.Field `json:"fields,omitempty"`
 	Reason  string            `json:"reason,omitempty"`
 	Notes   []string          `json:"notes,omitempty"`
+	Repairs []string          `json:"repairs,omitempty"`
 }
 
 func (d *discoveryResult) json() error {
@@ -247,7 +285,7 @@ func (d *discoveryResult) json() error {
 	for _, p := range d.report.Proposals {
 		b := bmcJSON{
 			Address: p.Address, System: p.System(), Name: p.Identity.Name, Status: p.Status, Vendor: p.Identity.Vendor, Model: p.Identity.Model, Facts: p.Identity.Facts,
-			Node: p.Name, File: p.File, Action: p.Action, Fields: p.Fields, Reason: p.Reason, Notes: p.Notes,
+			Node: p.Name, File: p.File, Action: p.Action, Fields: p.Fields, Reason: p.Reason, Notes: p.Notes, Repairs: p.Repairs,
 		}
 		if p.Err != nil {
 			b.Error = p.Err.Error()

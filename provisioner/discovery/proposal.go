@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/input/bmcaddr"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 )
@@ -34,6 +35,8 @@ type Proposal struct {
 	Reason string
 	// Notes list what was left out.
 	Notes []string
+	// Repairs describe the values of a held node that Fields replace, because a part of its machine was swapped.
+	Repairs []string
 
 	attach bool // the node has no bmc.address yet
 }
@@ -70,6 +73,8 @@ type Options struct {
 	Install bool
 	// Pin gives each node without bmc.fingerprint that of the key which its BMC presented.
 	Pin bool
+	// Held names the nodes that a person holds, as cluster/name. Their files follow the machine behind their BMC.
+	Held map[string]bool
 }
 
 // Report is the result of a scan.
@@ -169,8 +174,12 @@ func (d *decider) compareKnown() {
 			continue
 		}
 		key, agrees, reason := identity.Compare([]identity.Facts{p.Node.Facts()}, p.Identity.Facts)
-		if key != "" && !agrees {
-			p.conflict("%s", reason)
+		switch {
+		case key == "" || agrees:
+		case d.findOwner(*p) != "":
+			p.conflict("%s; this is the machine of %s: check the addresses and the cables of their BMCs", reason, d.findOwner(*p))
+		case !d.options.Held[p.Node.ID()]:
+			p.conflict("%s; if its mainboard or the server was replaced, run %s, and discover it again", reason, advice.Hold.Of(p.Node.Cluster, p.Name).With("--reason", "repair").Inline())
 		}
 	}
 }
@@ -291,6 +300,9 @@ func (d *decider) fields(p *Proposal) {
 	add("bmc.system", has.BMC.System, p.System())
 	if d.options.Pin {
 		add("bmc.fingerprint", p.BMC.Fingerprint, p.fingerprint)
+	}
+	if p.Node != nil && d.options.Held[p.Node.ID()] {
+		d.followRepair(p, macs)
 	}
 	if !facts.HasHardware() {
 		p.Notes = append(p.Notes, "it reports no serial, UUID or MAC, so every run will hold this node: "+bmcaddr.RemedyWithoutIdentity(p.Address))

@@ -44,7 +44,11 @@ func (d *decider) changes() ([]Change, error) {
 			if err != nil {
 				return nil, fmt.Errorf("read the file of %s: %w", p.Node.ID(), err)
 			}
-			after, err := addFields(input.Editable(before), p.Fields)
+			edit := addFields
+			if len(p.Repairs) > 0 {
+				edit = setFields
+			}
+			after, err := edit(input.Editable(before), p.Fields)
 			if err != nil {
 				p.conflict("%s cannot be edited: %v; add %s manually", p.File, err, describe(p.Fields))
 				continue

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,7 +81,9 @@ func (n *node) wipeData(ctx context.Context) (transition, error) {
 	case refused, lifecycle.IsStoreError(err):
 		return transition{}, err
 	}
-	return transition{}, &Failure{Cause: CauseVolumes, Err: fmt.Errorf("wipe its data disks: %w", err), Hint: "check the server console, and wait for a wipe that Talos is still doing"}
+	without := reinstallCommand(n.Node, Request{Until: Goal(n.run.Until), WipeVolumes: n.run.WipeVolumes})
+	hint := cmp.Or(diskwipe.AdviseWithout(err, without), "check the server console, and wait for a wipe that Talos is still doing")
+	return transition{}, &Failure{Cause: CauseVolumes, Err: fmt.Errorf("wipe its data disks: %w", err), Hint: hint}
 }
 
 // commandWithData returns the command that repeats the node's reinstallation with the wipe of its data disks, or "" if it has none left.

@@ -5,18 +5,20 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // noteHardware keeps the disks and cards of an observation that has confirmed the node.
 func (n *node) noteHardware(o talos.Observation) {
-	n.amend(func(r *store.Node) { r.Hardware = hardwareOf(o, r.Hardware) })
+	n.amend(func(r *store.Node) { r.Hardware = hardwareOf(o, r.Hardware, n.machine.HasBeenInstalled()) })
 }
 
 // withDiskHint lets a failure of the install disk name the line that chose the disk, if the source of
@@ -38,7 +40,8 @@ func (c *Controller) withDiskHint(n inventory.Node, disks []talos.Disk, f *Failu
 	if origin := configs.DiskOrigin(n); origin != "" {
 		f.Hint = fmt.Sprintf("fix %s and retry; %s shows the disks", origin, advice.Describe.Of(n.Cluster, n.Name).Inline())
 	}
-	h := hardwareOf(talos.Observation{Disks: disks}, nil)
+	known, _ := machines.At(c.opts.Store, n) // the preflight protects the disks in any case
+	h := hardwareOf(talos.Observation{Disks: disks}, nil, known.HasBeenInstalled())
 	if disk, found := h.LikelyDisk(n.InstallDiskModel); found && n.InstallDisk+n.InstallDiskModel != "" && !machineconfig.IsMirror(n.InstallDisk) {
 		f.Hint = fmt.Sprintf("%s; if the disk was replaced by %s, %s writes installDisk: %s", f.adviceFor(n.Cluster, n.Name), disk.Summary(), advice.ClusterInit.Of(n.Cluster).With("--install-disk", "auto").Inline(), h.PathOf(disk))
 	}
@@ -47,14 +50,16 @@ func (c *Controller) withDiskHint(n inventory.Node, disks []talos.Disk, f *Failu
 
 // hardwareOf returns the disks and cards of a machine that was confirmed in maintenance. For a part
 // that could not be read, it keeps what was known. known may be nil.
-func hardwareOf(o talos.Observation, known *store.Hardware) *store.Hardware {
+func hardwareOf(o talos.Observation, known *store.Hardware, wasInstalled bool) *store.Hardware {
 	if o.Disks == nil && o.Links == nil {
 		return known
 	}
-	h := &store.Hardware{Disks: []store.Disk{}, Cards: []store.Card{}}
+	h := &store.Hardware{Disks: []store.Disk{}, Cards: []store.Card{}, Seen: time.Now().UTC()}
 	for _, d := range o.Disks {
 		if !d.Virtual {
-			h.Disks = append(h.Disks, recordDisk(d, o.Disks))
+			disk := recordDisk(d, o.Disks)
+			disk.Protected = wasInstalled && disk.Contents != "" && !disk.System
+			h.Disks = append(h.Disks, disk)
 		}
 	}
 	for _, l := range o.Links {
@@ -63,7 +68,7 @@ func hardwareOf(o talos.Observation, known *store.Hardware) *store.Hardware {
 		}
 	}
 	if known != nil && o.Disks == nil {
-		h.Disks = known.Disks
+		h.Disks, h.Seen = known.Disks, known.Seen
 	}
 	if known != nil && o.Links == nil {
 		h.Cards = known.Cards

@@ -213,7 +213,7 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 	if c.confirm(p.node, m.Probe) != "" || p.node.IP != "" && p.node.IP != m.Host && !hasConfig {
 		return p.decide(ActionInstall, p.howFound())
 	}
-	p.state, p.hardware, p.talosFacts = Maintenance, hardwareOf(m.Probe, m.Record.Hardware), m.Probe.Facts
+	p.state, p.hardware, p.talosFacts = Maintenance, hardwareOf(m.Probe, m.Record.Hardware, m.Known.HasBeenInstalled()), m.Probe.Facts
 	reason := "already in maintenance mode at " + p.host + ", confirmed by its identity"
 	if !p.Until.Installs() {
 		if left := preflight.Losses(m, preflight.Sweep); p.Reinstall && len(left) > 0 {
@@ -300,7 +300,7 @@ func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 	switch {
 	case ours && n.IP != "" && n.IP != m.Host:
 		f := held(CauseConfigured, "it is a member of its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
-		f.Hint = "fix its ip in the inventory; to wipe and reinstall it with that ip, pass it to --reinstall"
+		f.Hint = "to move it to that ip, as after a swap of its NIC, run " + advice.ConfigApply.Of(n.Cluster, n.Name).Inline() + "; if it has moved on purpose, fix its ip in the inventory"
 		return p.refuse(f)
 	case ours && p.Until.needsAccess() && (!stageInstalled[running.Stage] || !running.Install.Done()):
 		p.state = Configured

@@ -389,6 +389,7 @@ func (n *node) changedMachine(r store.Node) []store.Machine {
 		return nil
 	}
 	next := n.machineRecord
+	next.WasInstalled = next.WasInstalled || next.ConfiguredBy != ""
 	next.ConfiguredBy, next.LastPowerOn = r.ConfiguredBy, r.LastPowerOn
 	next.Installing = installingAt(n, r)
 	switch state := State(r.State); {

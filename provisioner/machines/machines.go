@@ -114,6 +114,7 @@ func (k *Known) Find(n inventory.Node, reported identity.Facts) Found {
 		it, maybe = proven[:1], proven
 	case placed && (slices.Contains(alike, place) || k.nothingToCompare(place, n, reported)):
 		it = []int{place}
+	case placed && !k.all[place].Removed.IsZero(): // the replacement of a server that has left its cluster
 	case placed: // another machine, or another board in the same one
 		maybe = []int{place}
 	default:
@@ -245,6 +246,11 @@ func (f Found) Installed() string {
 	return ""
 }
 
+// HasBeenInstalled reports whether this machine, or one that it may be, has ever had a config.
+func (f Found) HasBeenInstalled() bool {
+	return slices.ContainsFunc(f.all(), func(m store.Machine) bool { return m.WasInstalled || m.ConfiguredBy != "" })
+}
+
 // InstalledInCluster reports whether this very machine is known to have had a config of the node's cluster, and was not removed since.
 func (f Found) InstalledInCluster() bool {
 	return f.ConfiguredBy != "" && f.Cluster == f.node.Cluster && f.Removed.IsZero()
@@ -291,6 +297,7 @@ func (f Found) Adopt(reported identity.Facts, now time.Time) store.Machine {
 	m := f.Machine
 	m.Cluster, m.Node, m.BMC, m.Facts, m.Seen = f.node.Cluster, f.node.Name, f.node.BMC.Key(), shown(f.node, reported), now.UTC()
 	m.IP, m.ConfiguredBy, m.LastPowerOn = f.node.IP, f.Installed(), f.PoweredOn()
+	m.WasInstalled = slices.ContainsFunc(f.all(), func(m store.Machine) bool { return m.WasInstalled })
 	m.Left = nil // it gets its own record
 	m.Removed = time.Time{}
 	return m

@@ -49,7 +49,7 @@ func Removed(s *store.Store, n inventory.Node, e store.Event, wiped bool) error 
 func asRemoved(m store.Machine, e store.Event, wiped bool) store.Machine {
 	m.ConfiguredBy, m.Left, m.Removed = cmp.Or(m.ConfiguredBy, e.Run), nil, e.Time
 	if wiped {
-		m.ConfiguredBy, m.Address, m.Role = "", "", ""
+		m.ConfiguredBy, m.Address, m.Role, m.WasInstalled = "", "", "", true
 	}
 	return m
 }

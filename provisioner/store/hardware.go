@@ -1,10 +1,16 @@
 package store
 
+import (
+	"time"
+)
+
 // Hardware is what Talos reported about the disks and network cards of a machine when it was last
 // confirmed in maintenance.
 type Hardware struct {
 	Disks []Disk `json:"disks"`
 	Cards []Card `json:"cards"`
+	// Seen is when the machine has reported its disks. Records of earlier releases have no time.
+	Seen time.Time `json:"seen,omitzero"`
 }
 
 // Disk is a physical disk of a machine.
@@ -30,6 +36,8 @@ type Disk struct {
 	Attachment string `json:"attachment,omitempty"`
 	// Contents says what Talos has found on it.
 	Contents string `json:"contents,omitempty"`
+	// Protected means that it has contents, and that the machine has been a member of a cluster.
+	Protected bool `json:"protected,omitempty"`
 	// WipeWith is set if an array or another device holds it. It names all their disks, as a value of `wipe --disk`.
 	WipeWith string `json:"wipeWith,omitempty"`
 }

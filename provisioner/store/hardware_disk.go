@@ -13,7 +13,7 @@ const minDisk = 10_000_000_000
 
 // LikelyDisk returns the disk that has Talos already, because Talos would stay there. Next comes the only
 // one of a model, which may be "". Otherwise it returns the smallest one, because servers keep their data on the
-// larger ones. Remote volumes, USB sticks, memory cards and the virtual media of BMCs are never proposed. h may be nil.
+// larger ones. Protected disks, remote volumes, USB sticks, memory cards and the virtual media of BMCs are never proposed. h may be nil.
 func (h *Hardware) LikelyDisk(model string) (disk Disk, found bool) {
 	if h == nil {
 		return disk, false
@@ -21,17 +21,17 @@ func (h *Hardware) LikelyDisk(model string) (disk Disk, found bool) {
 	if i := slices.IndexFunc(h.Disks, func(d Disk) bool { return d.System }); i >= 0 {
 		return h.Disks[i], true
 	}
-	if disk, found = h.OnlyDiskOf(model); found {
+	if disk, found = h.OnlyDiskOf(model); found && !disk.Protected {
 		return disk, true
 	}
 	disks := slices.DeleteFunc(slices.Clone(h.Disks), func(d Disk) bool {
-		return d.ReadOnly || d.Size < minDisk || d.Type == "sd" || d.Transport == "usb" || d.Transport == "iscsi" || d.Attachment == "remote"
+		return d.Protected || d.ReadOnly || d.Size < minDisk || d.Type == "sd" || d.Transport == "usb" || d.Transport == "iscsi" || d.Attachment == "remote"
 	})
 	if local := slices.DeleteFunc(slices.Clone(disks), func(d Disk) bool { return d.Attachment != "local" }); len(local) > 0 {
 		disks = local
 	}
 	if len(disks) == 0 {
-		return disk, false
+		return Disk{}, false
 	}
 	return slices.MinFunc(disks, func(a, b Disk) int {
 		return cmp.Or(cmp.Compare(a.Size, b.Size), cmp.Compare(len(a.Contents), len(b.Contents))) // of equal disks, an empty one

@@ -29,6 +29,8 @@ type Machine struct {
 	// ConfiguredBy is the run that gave the machine its config, or found it with one. It is empty
 	// after the machine was seen in maintenance (I2).
 	ConfiguredBy string `json:"configuredBy,omitempty"`
+	// WasInstalled stays true when ConfiguredBy is cleared, because the machine's other disks may keep its cluster's data.
+	WasInstalled bool `json:"wasInstalled,omitempty"`
 	// Installing is nil if the machine has been Ready, or if its past is unknown.
 	Installing *record.Installing `json:"installing,omitempty"`
 	// Address and Role are where its installation last answered, and as what. They may be empty.

@@ -164,3 +164,11 @@ func (s *Store) updateWiped(cluster, run string, change func(*WipedDisks)) error
 	}
 	return nil
 }
+
+// NoteWipeFailed moves a disk whose wipe was ordered to those that are not wiped.
+func (s *Store) NoteWipeFailed(cluster, run string, failed SkippedDisk) error {
+	return s.updateWiped(cluster, run, func(wiped *WipedDisks) {
+		wiped.Disks = slices.DeleteFunc(wiped.Disks, func(w WipedDisk) bool { return w.isOf(failed.Node, failed.Disk) })
+		wiped.Skipped = append(wiped.Skipped, failed)
+	})
+}

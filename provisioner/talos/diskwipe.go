@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
@@ -38,8 +39,8 @@ var wipeMethods = map[WipeMethod]storage.BlockDeviceWipeDescriptor_Method{
 // nil when Talos lists nothing on them any more (I21). The node finishes the wipe of a disk even if ctx ends.
 //
 // Nothing has changed after an ErrNotConfirmed, which is also the error for a system disk, a disk with a volume, and a holder
-// with a disk that is not selected (I16). A holder that is not Releasable is an ErrNotSupported. After an ErrOutcomeUnknown
-// or a refusal of the node, some of the disks may be wiped.
+// with a disk that is not selected (I16). A holder that is not Releasable is an ErrNotSupported. A disk that Talos fails to
+// wipe does not keep the others from it. After an ErrOutcomeUnknown or a refusal of the node, some of the disks may be wiped.
 func (a Admin) WipeDisks(ctx context.Context, host string, w DiskWipe) error {
 	return a.change(ctx, host, func(look context.Context, c *session) error {
 		version, _, err := readVersion(look, c)
@@ -110,15 +111,25 @@ func (w diskWiper) run(ctx context.Context) error {
 	if err := w.release(ctx, disks, stack); err != nil {
 		return err
 	}
+	failed := fault.Parts{}
+	hasFailed := func(u DiskUsage) bool { return failed[u.Disk.DevPath] != nil }
 	for _, u := range disks {
-		if err := w.wipePartitions(ctx, u.Disk.DevPath, stack); err != nil {
-			return err
+		switch err := w.wipePartitions(ctx, u.Disk.DevPath, stack); {
+		case errors.Is(err, ErrOutcomeUnknown), ctx.Err() != nil:
+			return cmp.Or(err, ctx.Err())
+		case err != nil:
+			failed[u.Disk.DevPath] = err
 		}
 	}
-	if err := w.wipeWhole(ctx, disks); err != nil {
-		return err
+	disks = slices.DeleteFunc(disks, hasFailed)
+	w.wipeWhole(ctx, disks, failed)
+	if errors.Is(failed, ErrOutcomeUnknown) || ctx.Err() != nil {
+		return cmp.Or(errors.Join(failed.Unwrap()...), ctx.Err())
 	}
-	return w.awaitEmpty(ctx, disks)
+	if err := w.awaitEmpty(ctx, slices.DeleteFunc(disks, hasFailed)); err != nil || len(failed) == 0 {
+		return errors.Join(append(failed.Unwrap(), err)...)
+	}
+	return failed
 }
 
 // check finds, before the first change, what Talos would refuse half way or not at all (I12).
@@ -222,14 +233,20 @@ func (w diskWiper) wipePartition(ctx context.Context, device string, drop bool) 
 func (w diskWiper) wipe(ctx context.Context, limit time.Duration, device *storage.BlockDeviceWipeDescriptor) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	if err := w.c.BlockDeviceWipe(ctx, &storage.BlockDeviceWipeRequest{Devices: []*storage.BlockDeviceWipeDescriptor{device}}); err != nil {
-		return changeError(ctx, "wiping /dev/"+device.GetDevice(), w.host, err)
+	err := w.c.BlockDeviceWipe(ctx, &storage.BlockDeviceWipeRequest{Devices: []*storage.BlockDeviceWipeDescriptor{device}})
+	// A broken stream has the same code as the errors of wipeDevice in Talos' internal/app/storaged/server.go.
+	isAnswer := status.Code(err) == codes.Internal && strings.HasPrefix(status.Convert(err).Message(), "failed to ")
+	switch what := "wiping /dev/" + device.GetDevice(); {
+	case isAnswer:
+		return callError(ctx, what, w.host, err)
+	case err != nil:
+		return changeError(ctx, what, w.host, err)
 	}
 	return nil
 }
 
 // wipeWhole starts all disks together. After hours of zeroes on one, the path of the next might belong to another disk (I15).
-func (w diskWiper) wipeWhole(ctx context.Context, disks []DiskUsage) error {
+func (w diskWiper) wipeWhole(ctx context.Context, disks []DiskUsage, failed fault.Parts) {
 	limit := discardTimeout
 	if w.Method == WipeZeroes {
 		for _, u := range disks { // they may share a bus
@@ -245,7 +262,11 @@ func (w diskWiper) wipeWhole(ctx context.Context, disks []DiskUsage) error {
 		})
 	}
 	work.Wait()
-	return errors.Join(failures...)
+	for i, err := range failures {
+		if err != nil {
+			failed[disks[i].Disk.DevPath] = err
+		}
+	}
 }
 
 // awaitEmpty waits for Talos' next probe. udev tries only once to have the kernel forget the partitions of a wiped disk, and

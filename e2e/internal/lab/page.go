@@ -32,8 +32,9 @@ type Reader struct {
 	// After, if set, is called after each command.
 	After func(command string)
 
-	lab      *Lab
-	sections []string
+	lab *Lab
+	// sections are those of all that are still to follow.
+	all, sections []string
 }
 
 // LinkReadersPrograms is the function prepare of a lab with a Reader.
@@ -54,6 +55,7 @@ func (l *Lab) NewReader(page string) *Reader {
 	l.WriteFile("../.gitconfig", "[user]\nname = Ada\nemail = ada@example.com\n[core]\npager = cat\n")
 	onlyProse := func(section string) bool { return !codeBlock.MatchString(section) }
 	r := &Reader{lab: l, sections: slices.DeleteFunc(strings.Split(page, "\n## ")[1:], onlyProse)}
+	r.all = slices.Clone(r.sections)
 	l.t.Cleanup(func() {
 		if l.t.Failed() {
 			log, _ := os.ReadFile(daemonLog) // the daemon may not have started
@@ -95,6 +97,20 @@ func (r *Reader) Follow(heading string) string {
 		r.lab.SetKeys(strings.TrimPrefix(comment, "# "), text)
 	}
 	return screen.String()
+}
+
+// FollowBlock types one code block of a section, in any order, and as often as the test likes. Blocks count from 0.
+// oldNew are pairs of words to replace, such as the names of nodes.
+func (r *Reader) FollowBlock(heading string, block int, oldNew ...string) string {
+	r.lab.t.Helper()
+	hasHeading := func(section string) bool { return strings.HasPrefix(section, heading+"\n") }
+	i := slices.IndexFunc(r.all, hasHeading)
+	if i < 0 {
+		r.lab.t.Fatalf("the page has no section %q", heading)
+	}
+	r.sections = slices.DeleteFunc(r.sections, hasHeading)
+	found := codeBlock.FindAllStringSubmatch(r.all[i], -1)[block]
+	return r.enter(userdocs.Snippet{Page: heading, Line: 1, Lang: found[1], Text: strings.NewReplacer(oldNew...).Replace(found[2])})
 }
 
 // Skip leaves out the next section, which must have this heading, and returns it.

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net/http/httputil"
@@ -16,10 +17,11 @@ import (
 // stick, a disk for data and one to boot from. It fills in config, which must have a Rack.
 func (l *Lab) StartEmulatedRack(config fleet.Config, password string, cards ...fleet.Card) *fleet.Fleet {
 	l.t.Helper()
-	config.Dir, config.Nodes, config.Network = l.t.TempDir(), 4, netip.MustParsePrefix("10.40.0.0/24")
+	config.Dir, config.Nodes, config.Network = l.t.TempDir(), cmp.Or(config.Nodes, 4), netip.MustParsePrefix("10.40.0.0/24")
 	config.Rack.Bridge, config.Rack.BMCs = Bridge, netip.MustParsePrefix("10.99.0.0/28")
 	config.Nameservers = []netip.Addr{netip.MustParseAddr(Nameserver)}
 	config.Log = slog.New(slog.NewTextHandler(l.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+	adjust := config.Adjust
 	config.Adjust = func(m *fleet.Machine) {
 		m.Password = password
 		m.SetCards(cards...)
@@ -32,6 +34,9 @@ func (l *Lab) StartEmulatedRack(config fleet.Config, password string, cards ...f
 			d := &m.Devices[i]
 			d.Serial = fmt.Sprintf("%s%d", m.Hardware.BoardSerial, i)
 			d.Symlinks = []string{fmt.Sprintf("/dev/disk/by-id/%s-%s_%s", strings.TrimPrefix(d.Transport, "s"), d.Model, d.Serial)}
+		}
+		if adjust != nil {
+			adjust(m)
 		}
 	}
 	f, err := fleet.Start(l.t.Context(), config)

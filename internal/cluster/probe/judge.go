@@ -182,6 +182,9 @@ func (n *node) completeHint(h web.NodeHealth) string {
 		return "the unfinished reinstallation " + n.record.Run + " has told it to wipe its system disk: unless it has run since, install it with `" + finish + "`"
 	}
 	hint := cmp.Or(h.Hint, reasons[h.Reason].hint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name, Host: n.vitals.Host}))
+	if h.Reason == reasonNotInstalled && n.Install && n.known.Hold == nil {
+		return "install it with " + advice.Install.Of(n.Cluster, n.Name).Inline()
+	}
 	if isLost(h) {
 		hint = cmp.Or(n.known.FallbackRemedy(), hint)
 	}

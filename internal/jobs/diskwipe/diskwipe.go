@@ -27,28 +27,14 @@ type Job struct {
 	Tell func(message string) error
 }
 
-// InPlace wipes the disks of a permit while the machine runs. It returns nil when Talos finds nothing on them (I21).
-func (j Job) InPlace(ctx context.Context, permit preflight.Permit, node preflight.DiskClient) error {
-	w := permit.DataWipe()
-	if len(w.Disks) == 0 {
-		return nil
-	}
-	begin := func() error { return j.note(permit, w.Method, false, "wiping "+Describe(w)) }
-	if err := permit.WipeDataDisks(ctx, node, begin, meters{j.Tell, map[string]*meter{}}.report); err != nil {
-		return err
-	}
-	return j.note(permit, w.Method, true, "wiped "+Names(w.Disks)+"; Talos finds no partition or signature there now")
-}
-
 // InReset orders a reset that also wipes the disks of a permit. Nothing shows its effect, so the history has them as unverified.
 func (j Job) InReset(ctx context.Context, permit preflight.Permit, node preflight.DiskResetter) error {
 	return permit.ResetDataDisks(ctx, node, func() error {
-		return j.note(permit, talos.WipeFast, false, "wiping "+Names(permit.DataWipe().Disks)+" with the method fast, during a reset")
+		return j.note(permit.Machine().Node, permit.DataWipe().Disks, talos.WipeFast, false, "wiping "+Names(permit.DataWipe().Disks)+" with the method fast, during a reset")
 	})
 }
 
-func (j Job) note(permit preflight.Permit, method talos.WipeMethod, verified bool, message string) error {
-	node, disks := permit.Machine().Node, permit.DataWipe().Disks
+func (j Job) note(node inventory.Node, disks []store.DataDisk, method talos.WipeMethod, verified bool, message string) error {
 	records := make([]store.WipedDisk, 0, len(disks))
 	for _, d := range disks {
 		records = append(records, store.WipedDisk{Node: node.Name, Disk: d, Method: string(method), Time: time.Now().UTC(), Verified: verified})

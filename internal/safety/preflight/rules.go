@@ -76,7 +76,7 @@ func held(r request) (text, hint string) {
 	case hold != nil && (r.action&(removes|WipeData) == 0 || !hold.Removed): // a removal holds the machine itself
 		purpose := "to allow work on it again"
 		if hold.Removed {
-			purpose = "only if it is to join the cluster again"
+			purpose = "only if it is to be booted or installed again"
 		}
 		release := advice.Release.Of(cmp.Or(n.Cluster, hold.Cluster), cmp.Or(n.Name, hold.Node))
 		return hold.Text(n.Cluster, n.Name), purpose + ": " + release.Inline()
@@ -198,7 +198,12 @@ func silentButNotDead(r request) (text, hint string) {
 }
 
 func silent(r request) (text, hint string) {
-	return when(r.System == observation.Silent, "it does not respond at %s", cmp.Or(r.Host, "any known address")), "power it on and check its network: only Talos can wipe its disks"
+	hint = "power it on and check its network: only Talos can wipe its disks"
+	if !r.Known.Removed.IsZero() && r.Known.Installed() == "" {
+		boot := advice.Install.Of(r.Node.Cluster, r.Node.Name).With("--until", "maintenance")
+		hint = "its removal has left no system on it, and only Talos can wipe its disks: run " + r.formatCommand(advice.Release) + ", and boot it from the network with " + boot.Inline() + ", which sends it no config"
+	}
+	return when(r.System == observation.Silent, "it does not respond at %s", cmp.Or(r.Host, "any known address")), hint
 }
 
 func deadButAnswers(r request) (text, hint string) {

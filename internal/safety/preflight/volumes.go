@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -130,13 +131,14 @@ func volumesUnread(r request) (text, hint string) {
 	return when(r.VolumesErr != nil, "its volumes cannot be read, so it is unknown what would be lost: %v", r.VolumesErr), "retry; the talosconfig needs the role os:admin"
 }
 
-// userVolumes protects what is not of Talos itself. A first install may replace another system, because
-// that is what it was asked for, and the plan says so.
+// userVolumes protects what is not of Talos itself. The first installation of a machine may replace another system,
+// because that is what it was asked for, and the plan says so. What a former member has is its cluster's data.
 func userVolumes(r request) (text, hint string) {
 	var names, places []string
+	isFirst := r.action == Configure && !r.Known.HasBeenInstalled()
 	for _, loss := range Losses(r.Machine, r.action) {
 		for _, v := range loss.Volumes {
-			protected := v.Kind == talos.UserVolume || v.Kind == talos.ForeignVolume && r.action != Configure
+			protected := v.Kind == talos.UserVolume || v.Kind == talos.ForeignVolume && !isFirst
 			if protected && !r.accepts(nameOf(v)) {
 				names, places = append(names, nameOf(v)), append(places, nameOf(v)+" on "+v.Disk)
 			}
@@ -147,7 +149,12 @@ func userVolumes(r request) (text, hint string) {
 			names, places = append(names, name), append(places, name+" (declared by its machine config, on disks that cannot be read)")
 		}
 	}
-	return when(places != nil, "these user volumes would be lost: %s", strings.Join(places, ", ")), acceptVolumesHint(slices.Concat(names, r.consent.Volumes))
+	hint = acceptVolumesHint(slices.Concat(names, r.consent.Volumes))
+	if r.action == Configure && r.Mirror.DevPath == "" {
+		choose := advice.ClusterInit.Of(r.Node.Cluster).With("--install-disk", "auto")
+		hint = "if that is not the disk for Talos, correct its installDisk, as " + choose.Inline() + " does; otherwise " + hint
+	}
+	return when(places != nil, "these user volumes would be lost: %s", strings.Join(places, ", ")), hint
 }
 
 func acceptVolumesHint(names []string) string {

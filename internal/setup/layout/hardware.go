@@ -65,6 +65,8 @@ func (n *Node) SetDisk(path string) error {
 		return fmt.Errorf("%s of %s is not writable: %s shows its disks", path, n.Name, advice.Describe.Of(n.Cluster, n.Name).Inline())
 	case found:
 		n.InstallDisk = n.Hardware.PathOf(disk)
+	case path == "" && n.Hardware != nil && slices.ContainsFunc(n.Hardware.Disks, func(d store.Disk) bool { return d.Protected }):
+		return fmt.Errorf("%s has been a member, and has no empty disk for Talos: %s shows its disks, and --install-disk PATH chooses one", n.Name, advice.Describe.Of(n.Cluster, n.Name).Inline())
 	case path == "":
 	case !strings.HasPrefix(path, "/dev/"):
 		return fmt.Errorf("%q is not a disk: use its path, such as /dev/sda", path)
@@ -101,7 +103,7 @@ func (n *Node) SetBond(mode string, members []string) error {
 		var names []string
 		for _, c := range n.Hardware.Cards {
 			if c.Carrier {
-				members, names = append(members, c.MAC), append(names, c.Name)
+				members, names = append(members, n.lastingName(c.MAC)), append(names, c.Name)
 			}
 		}
 		if len(members) != 2 {

@@ -30,10 +30,28 @@ func (n *Node) recordNIC() {
 			mac = cabled[0].MAC
 		}
 	}
-	implied := len(n.MACs) == 1 && identity.NormalizeMAC(n.MACs[0]) == mac
+	nic := n.lastingName(mac)
+	implied := len(n.MACs) == 1 && identity.NormalizeMAC(n.MACs[0]) == nic
 	if w, _ := n.Network(); w.NeedsBootCard() && !implied && n.NetworkFrom != inventory.NetworkFromPatches {
-		n.Interface = mac
+		n.Interface = nic
 	}
+}
+
+// slotName matches the names that udev makes from the firmware's index, the slot or the PCI address of a NIC.
+var slotName = regexp.MustCompile(`^en(P\d+)?[ops]\d`)
+
+// lastingName returns the name of the NIC with a MAC if its replacement will have the same, and otherwise the MAC. The
+// config of an installed node has the MAC already.
+func (n *Node) lastingName(mac string) string {
+	if n.Installed || n.Hardware == nil {
+		return mac
+	}
+	for _, c := range n.Hardware.Cards {
+		if c.MAC == mac && slotName.MatchString(c.Name) {
+			return c.Name
+		}
+	}
+	return mac
 }
 
 // plainModel matches the models that the inventory takes.

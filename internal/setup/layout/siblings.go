@@ -55,6 +55,7 @@ func (c Completion) Complete(dir, cluster string, changes []discovery.Change, ne
 				one.Notes = []string{fmt.Sprintf("not completed: %v; a run takes it to maintenance mode, and then %s completes it", err, advice.ClusterInit.Of(cluster).Inline())}
 				continue
 			}
+			n.takeImage(siblings)
 			if err := c.takeDisk(n, siblings, one.Drives); err != nil {
 				one.Notes = append(one.Notes, fmt.Sprintf("no install disk: %v; unless a patch selects one, a run takes it to maintenance mode, and then %s proposes one", err, advice.ClusterInit.Of(cluster).Inline()))
 			}
@@ -97,6 +98,27 @@ func shared(nodes []*Node, of func(*Node) string) (value string, agree bool) {
 	}
 	value = of(nodes[0])
 	return value, !slices.ContainsFunc(nodes, func(n *Node) bool { return of(n) != value })
+}
+
+// takeImage gives the node the version and the schematic that most of its siblings have, unless the defaults name them.
+func (n *Node) takeImage(siblings []*Node) {
+	n.TalosVersion = cmp.Or(n.TalosVersion, mostCommon(siblings, func(o *Node) string { return o.TalosVersion }))
+	n.SchematicID = cmp.Or(n.SchematicID, mostCommon(siblings, func(o *Node) string { return o.SchematicID }))
+}
+
+// mostCommon returns the first of the values that most nodes have.
+func mostCommon(nodes []*Node, of func(*Node) string) (most string) {
+	counts := map[string]int{}
+	for _, n := range nodes {
+		counts[of(n)]++
+	}
+	best := 0
+	for _, n := range nodes {
+		if value := of(n); value != "" && counts[value] > best {
+			most, best = value, counts[value]
+		}
+	}
+	return most
 }
 
 // inherited are the values of the network that siblings may have in their own files.

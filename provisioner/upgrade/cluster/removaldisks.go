@@ -3,10 +3,13 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/diskwipe"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -73,6 +76,9 @@ func (r *Removal) diskNotes(s situation) (notes []upgrade.Finding) {
 	for _, skipped := range all.Skipped {
 		texts = append(texts, skipped.String())
 	}
+	if r.WipeDataDisks == "" && !r.ToMaintenance {
+		texts = append(texts, describeKeptData(s.Machine))
+	}
 	if all.Method == talos.WipeZeroes {
 		texts = append(texts, diskwipe.SystemDiskCaveat)
 	}
@@ -82,6 +88,22 @@ func (r *Removal) diskNotes(s situation) (notes []upgrade.Finding) {
 		}
 	}
 	return notes
+}
+
+// describeKeptData names the disks that a plain removal leaves as they are, or returns "".
+func describeKeptData(m *observation.Machine) string {
+	lost := preflight.Losses(m, preflight.Remove)
+	var kept []string
+	for _, v := range m.Volumes {
+		isLost := slices.ContainsFunc(lost, func(l preflight.Loss) bool { return l.Disk == v.Disk && l.Whole })
+		if !isLost && v.Disk != m.SystemDisk && v.Disk != "" && !slices.Contains(kept, v.Disk) {
+			kept = append(kept, v.Disk)
+		}
+	}
+	if len(kept) == 0 {
+		return ""
+	}
+	return "the data on " + strings.Join(kept, ", ") + " stays, and cannot be wiped once the machine is off: --wipe-data-disks wipes it"
 }
 
 // notePending lists every disk in the history as not wiped until its wipe begins, because the removal may end before.
@@ -124,7 +146,13 @@ func (r *Removal) wipeStep(disks preflight.DataWipe) removalStep {
 		if err := s.work.MayDestroy(disks.Losses()); err != nil {
 			return err
 		}
-		return r.wipeInPlace(ctx, s.Host, r.consent(s, disks))
+		err := r.wipeInPlace(ctx, s.Host, r.consent(s, disks))
+		without := r.RemovalRequest
+		without.WipeDataDisks = ""
+		if hint := diskwipe.AdviseWithout(err, rollout.GiveUpCommand(r.node.Cluster, r.id), commandline.OfRemoval(without)); hint != "" {
+			return fmt.Errorf("%w; %s", err, hint)
+		}
+		return err
 	}}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/jobs/diskwipe"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -51,6 +52,8 @@ func (w *Wipe) wipe(ctx context.Context) error {
 	switch err := w.wipeInPlace(ctx, w.machine.Host, consent); {
 	case errors.As(err, new(preflight.Refusal)) && w.reboot == nil:
 		return Refused(fmt.Sprintf("refused, and nothing was wiped: %s: %v", w.node.Name, err))
+	case errors.As(err, new(*diskwipe.FailedError)):
+		return fmt.Errorf("%s: %w; if the disk is broken, destroy it, and give the wipe up with `%s`", w.node.Name, err, rollout.GiveUpCommand(w.node.Cluster, w.id))
 	case err != nil:
 		return fmt.Errorf("%s: wipe %s: %w", w.node.Name, diskwipe.Names(consent.Data.Disks), err)
 	}

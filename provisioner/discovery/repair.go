@@ -1,0 +1,110 @@
+package discovery
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/inventory/identity"
+)
+
+// findOwner returns another node whose board is the one behind the BMC of a proposal, or "".
+func (d *decider) findOwner(p Proposal) string {
+	for _, other := range d.tree.Nodes {
+		key, agrees, _ := identity.Compare([]identity.Facts{other.Facts()}, p.Identity.Facts)
+		if other.ID() != p.Node.ID() && agrees && key.OfOneNode() {
+			return other.ID()
+		}
+	}
+	return ""
+}
+
+// followRepair replaces the values of a held node that its machine no longer has. macs are those that only it reports.
+func (d *decider) followRepair(p *Proposal, macs []string) {
+	n, facts := p.Node, p.Identity.Facts
+	// The serial of a file may be any serial of its machine.
+	serials := []string{identity.NormalizeSerial(facts.Serial), identity.NormalizeSerial(facts.BoardSerial), identity.NormalizeSerial(facts.ChassisSerial)}
+	if n.Serial != "" && !slices.Contains(serials, identity.NormalizeSerial(n.Serial)) {
+		p.replace("serial", []string{n.Serial}, usable(facts.Serial, identity.NormalizeSerial(facts.Serial)))
+	}
+	if board := identity.NormalizeSerial(facts.BoardSerial); n.BoardSerial != "" && board != identity.NormalizeSerial(n.BoardSerial) {
+		p.replace("boardSerial", []string{n.BoardSerial}, usable(facts.BoardSerial, board))
+	}
+	if uuid := identity.NormalizeUUID(facts.UUID); n.UUID != "" && uuid != identity.NormalizeUUID(n.UUID) {
+		p.replace("uuid", []string{n.UUID}, usable(facts.UUID, uuid))
+	}
+	if d.options.Pin && n.BMC.Fingerprint != "" && n.BMC.Fingerprint != p.fingerprint {
+		p.replace("bmc.fingerprint", []string{n.BMC.Fingerprint}, p.fingerprint)
+	}
+	d.followNICs(p, macs)
+}
+
+// followNICs gives each MAC that is gone the place of a new one. A BMC lists the ports of identical parts in the same order.
+func (d *decider) followNICs(p *Proposal, reported []string) {
+	n := p.Node
+	gone, added := lacking(n.MACs, reported), lacking(reported, n.MACs)
+	if len(gone) == 0 || len(added) == 0 { // a file may list add-in cards that the BMC does not
+		return
+	}
+	successors := map[string]string{}
+	for i := range min(len(gone), len(added)) {
+		successors[identity.NormalizeMAC(gone[i])] = added[i]
+	}
+	follow := func(nics ...string) (now []string) {
+		for _, nic := range nics {
+			if successor, replaced := successors[identity.NormalizeMAC(strings.TrimPrefix(nic, "enx"))]; replaced {
+				nic = successor
+			}
+			now = append(now, nic)
+		}
+		return now
+	}
+	listed := n.MACs
+	if single := d.readValue(p.File, "mac"); single != "" {
+		p.replace("mac", []string{single}, follow(single)...)
+		listed = lacking(listed, []string{single})
+	}
+	if len(listed) > 0 {
+		p.replace("macs", listed, append(follow(listed...), added[len(successors):]...)...)
+	}
+	identifiers := len(p.Repairs)
+	p.replace("interface", []string{n.Interface}, follow(n.Interface)...)
+	p.replace("bond.members", n.Bond.Members, follow(n.Bond.Members...)...)
+	impliesNIC := n.Interface == "" && len(n.Bond.Members) == 0 && n.IP != "" && n.GeneratesConfig()
+	if len(p.Repairs) > identifiers || impliesNIC {
+		p.Notes = append(p.Notes, "the config on its disk names a NIC by its old MAC, so it may not get its address; "+wording.ManualURL("nodes.md#a-node-that-is-pinned-to-a-mac")+" says what to do")
+	}
+}
+
+// lacking returns those of some MACs that others do not have.
+func lacking(macs, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(macs), func(mac string) bool {
+		return slices.ContainsFunc(others, func(other string) bool { return identity.NormalizeMAC(other) == identity.NormalizeMAC(mac) })
+	})
+}
+
+// replace gives a key of the file other values. It keeps one for which the machine reports nothing usable.
+func (p *Proposal) replace(key string, old []string, now ...string) {
+	switch {
+	case slices.Equal(old, now):
+	case now[0] == "":
+		p.Notes = append(p.Notes, fmt.Sprintf("the machine reports nothing in place of %s: delete that key from %s", key, p.File))
+	default:
+		p.Fields = append(p.Fields, Field{key, now})
+		p.Repairs = append(p.Repairs, fmt.Sprintf("%s: %s -> %s", key, strings.Join(old, ", "), strings.Join(now, ", ")))
+	}
+}
+
+// readValue returns a key of a node's own file, or "". A file that cannot be read is reported when it is edited.
+func (d *decider) readValue(file, key string) string {
+	content, _ := os.ReadFile(filepath.Join(d.options.Inventory, filepath.FromSlash(file)))
+	root, _ := readMapping(input.Editable(content))
+	if _, value := find(root, key); value != nil {
+		return value.Value
+	}
+	return ""
+}
