@@ -71,6 +71,19 @@ func TestDiscoverFollowsANewBoardOnlyForAHeldNodeAndAfterAConfirmation(t *testin
 	}
 }
 
+func TestDiscoverShowsTheNewNICOfANodeThatIsNotHeld(t *testing.T) {
+	t.Parallel()
+	g := newGrowingCluster(t, 2)
+	m, file := g.Machines()[1], g.readNodeFile("node-02")
+	if err := m.ReplaceNIC(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	g.discover(1, "--yes").says(t, exitDone, m.Hardware.MACs[1], "`provision hold node-02 --cluster demo --reason repair`")
+	if diff := cmp.Diff(file, g.readNodeFile("node-02")); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
 func TestDiscoverGivesNoHeldNodeTheMachineOfAnother(t *testing.T) {
 	t.Parallel()
 	g := newGrowingCluster(t, 2)

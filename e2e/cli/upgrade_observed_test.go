@@ -140,7 +140,7 @@ func TestAFullBootPartitionIsCuredByThePrintedReinstallation(t *testing.T) {
 	edit(t, s.Fleet, "nodes/_defaults.yaml", before, after)
 	_, events := s.run("--node", "node-02")
 	failure := wantFailure(t, events, upgrade.VerdictInstaller, "no space left on device")
-	s.runQuoted(failure.Hint, "--reinstall", "--yes", "--no-drain").says(t, exitDone)
+	s.runQuoted(failure.Hint, "--reinstall", "--yes").says(t, exitDone)
 	boots := s.boots()
 	s.runQuoted(failure.Hint, "resume", "--yes").says(t, exitDone)
 	if diff := cmp.Diff(boots, s.boots()); diff != "" || s.running()["node-02"] != after {

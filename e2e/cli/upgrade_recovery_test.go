@@ -96,6 +96,16 @@ func TestANodeThatCannotBootItsUpgradeComesBackByThePrintedCommand(t *testing.T)
 	}
 }
 
+func TestAnInstallationLeavesALostNodeThatSeesNoDiskRecoverable(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, TimeScale: 0.01, Adjust: func(m *fleet.Machine) { m.DisklessVersion = after }})
+	_, former := s.loseNode("node-02", toAfter...)
+	refused := s.provision("install", "--node", "node-02", "--yes")
+	refused.says(t, exitRefused)
+	s.runQuoted(refused.out+refused.err, "pxe", "--yes", "--no-drain").says(t, exitDone)
+	s.wantRecovered("node-02", former)
+}
+
 func TestALostNodeGetsItsPreviousSchematicBack(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, TimeScale: 0.01, Adjust: breakVersionOn("node-02")})
@@ -161,9 +171,12 @@ func TestWithADaemonStatusLeadsFromALostNodeToReady(t *testing.T) {
 			}
 			s.d.untilCondition("advising the network boot", func(c web.Condition) bool { return strings.HasSuffix(c.Next, "--method pxe") })
 			s.eventually("its Node to be NotReady", func() bool { return s.remove("node-02", "--dead", "--dry-run").status == exitDone })
+			s.provision("cluster", "health").says(t, exitFailed, "--to "+before+" --method pxe")
 			pasteNext(t, s.Fleet, s.provision("status"))
 			s.wantRecovered("node-02", former)
 			if !revertsFirst {
+				s.d.untilCondition("suspended without a next command", func(c web.Condition) bool { return c.Status == web.ConditionSuspended && c.Next == "" })
+				s.provision("resume").says(t, exitRefused, "node-02")
 				s.pushTalos(after, before)
 			}
 			s.untilReady()

@@ -196,6 +196,11 @@ func (r *resumption) liftAndCleanUp(ctx context.Context, d client) (err error) {
 	if r.before.Has(web.BlockerSuspended) {
 		err = r.printAutomatic(ctx, d, s.errOut)
 	}
+	if err == nil && !d.own() {
+		if err := r.confirmRepeatedLoss(ctx); err != nil {
+			return err
+		}
+	}
 	if err == nil && r.cleansUp() { // first, so that the daemon does not do the same beside it
 		err = r.cleanUp(ctx, d)
 	}
@@ -212,6 +217,24 @@ func (r *resumption) liftAndCleanUp(ctx context.Context, d client) (err error) {
 		s.tellCondition(ctx, d)
 	}
 	return nil
+}
+
+// confirmRepeatedLoss asks before the daemon may give a recovered node the Talos that it could not boot.
+func (r *resumption) confirmRepeatedLoss(ctx context.Context) error {
+	s := r.s
+	i := slices.IndexFunc(r.before.Blockers, func(b web.Blocker) bool { return b.Code == web.BlockerSuspended && len(b.Nodes) > 0 })
+	if i < 0 {
+		return nil
+	}
+	say(s.errOut, "warning: unless you have reverted it, the inventory asks for the Talos that %s could not boot\n", strings.Join(r.before.Blockers[i].Nodes, ", "))
+	switch {
+	case s.flags.yes:
+		return nil
+	case !s.terminal:
+		return &statusError{exitRefused, s.flags.cluster + " stays suspended: revert that change and push, or pass --yes to try it again"}
+	}
+	say(s.errOut, "Continue? Type yes: ")
+	return s.askYes(ctx)
 }
 
 func (r *resumption) cleanUp(ctx context.Context, d client) (err error) {

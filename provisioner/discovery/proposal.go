@@ -301,8 +301,12 @@ func (d *decider) fields(p *Proposal) {
 	if d.options.Pin {
 		add("bmc.fingerprint", p.BMC.Fingerprint, p.fingerprint)
 	}
-	if p.Node != nil && d.options.Held[p.Node.ID()] {
+	switch {
+	case p.Node == nil:
+	case d.options.Held[p.Node.ID()]:
 		d.followRepair(p, macs)
+	default:
+		p.noteOtherNICs(macs)
 	}
 	if !facts.HasHardware() {
 		p.Notes = append(p.Notes, "it reports no serial, UUID or MAC, so every run will hold this node: "+bmcaddr.RemedyWithoutIdentity(p.Address))

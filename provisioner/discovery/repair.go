@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/identity"
 )
@@ -43,11 +44,28 @@ func (d *decider) followRepair(p *Proposal, macs []string) {
 	d.followNICs(p, macs)
 }
 
+// findSwappedNICs returns nil unless MACs are both gone and new, because a file may list add-in cards that the BMC does not.
+func findSwappedNICs(listed, reported []string) (gone, added []string) {
+	gone, added = lacking(listed, reported), lacking(reported, listed)
+	if len(gone) == 0 || len(added) == 0 {
+		return nil, nil
+	}
+	return gone, added
+}
+
+// noteOtherNICs tells what followNICs would change if the node were held.
+func (p *Proposal) noteOtherNICs(reported []string) {
+	if gone, added := findSwappedNICs(p.Node.MACs, reported); gone != nil {
+		hold := advice.Hold.Of(p.Node.Cluster, p.Name).With("--reason", "repair")
+		p.Notes = append(p.Notes, fmt.Sprintf("it reports %s, and not %s; if a NIC was replaced, run %s, and discover it again", strings.Join(added, ", "), strings.Join(gone, ", "), hold.Inline()))
+	}
+}
+
 // followNICs gives each MAC that is gone the place of a new one. A BMC lists the ports of identical parts in the same order.
 func (d *decider) followNICs(p *Proposal, reported []string) {
 	n := p.Node
-	gone, added := lacking(n.MACs, reported), lacking(reported, n.MACs)
-	if len(gone) == 0 || len(added) == 0 { // a file may list add-in cards that the BMC does not
+	gone, added := findSwappedNICs(n.MACs, reported)
+	if gone == nil {
 		return
 	}
 	successors := map[string]string{}

@@ -22,6 +22,8 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 		TalosVersion: n.TalosVersion, SchematicID: n.SchematicID, Arch: n.Arch, SecureBoot: n.SecureBoot,
 	}
 	switch {
+	case !n.Install && p.Reinstall:
+		return p.decide(ActionSkip, "install is not true in the inventory: set it there, and run this again")
 	case !n.Install:
 		return p.decide(ActionSkip, "install is not true in the inventory")
 	case c.ofOtherSite(n):
@@ -208,6 +210,9 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 		f := held(CauseConfigured, "it is in maintenance mode with Talos %s on %s, and a machine config would not install %s over it", runs, disk, p.TalosVersion)
 		f.Hint = "set its talosVersion to " + runs + ", and upgrade it once it has joined; or wipe that disk with --reinstall"
 		return p.refuse(f)
+	}
+	if m.Known.Fallback != nil && m.TalosDisk() == "" && !p.Reinstall { // its new Talos may lack the driver, and see only other disks
+		return p.refuse(held(CauseConfigured, "it is in maintenance mode since an upgrade, and does not see the disk that it was installed on"))
 	}
 	_, hasConfig, _ := c.configOf(p.node)
 	if c.confirm(p.node, m.Probe) != "" || p.node.IP != "" && p.node.IP != m.Host && !hasConfig {

@@ -2,7 +2,9 @@ package machines
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
@@ -10,10 +12,14 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
-// loadFallbacks returns those of a state by cluster/name.
-func loadFallbacks(s *store.Store) (map[string]record.Fallback, error) {
-	fallbacks := map[string]record.Fallback{}
-	err := s.UpgradeRecords("", func(raw []byte) error {
+// WithFallbacks adds the nodes that have installed an upgrade which was never confirmed.
+func (k *Known) WithFallbacks(fallbacks []record.Fallback) *Known {
+	k.fallbacks = fallbacks
+	return k
+}
+
+func loadFallbacks(s *store.Store) (fallbacks []record.Fallback, err error) {
+	err = s.UpgradeRecords("", func(raw []byte) error {
 		if !bytes.Contains(raw, []byte(`"fallback":`)) { // nearly all, and decoding them would slow every plan
 			return nil
 		}
@@ -21,18 +27,20 @@ func loadFallbacks(s *store.Store) (map[string]record.Fallback, error) {
 		if err := json.Unmarshal(raw, &f); err != nil {
 			return err
 		}
-		fallbacks[f.Cluster+"/"+f.Node] = f
+		fallbacks = append(fallbacks, f)
 		return nil
 	})
 	return fallbacks, err
 }
 
 // fallbackAmong returns nil unless the machine still has the installation that was upgraded.
-func (f Found) fallbackAmong(fallbacks map[string]record.Fallback) *record.Fallback {
-	fallback, found := fallbacks[f.node.ID()]
-	if !found || !f.InstalledInCluster() {
+func (f Found) fallbackAmong(fallbacks []record.Fallback) *record.Fallback {
+	i := slices.IndexFunc(fallbacks, func(other record.Fallback) bool { return other.Cluster == f.node.Cluster && other.Node == f.node.Name })
+	if i < 0 || !f.InstalledInCluster() {
 		return nil
 	}
+	fallback := fallbacks[i]
+	fallback.Host = cmp.Or(fallback.Host, f.node.IP)
 	if f.ConfiguredBy > lifecycle.NewRunID(fallback.Since.Add(time.Second)) { // the ID of a job begins with its time in seconds
 		return nil
 	}

@@ -21,12 +21,11 @@ type Known struct {
 	byBMC  map[string]int // by inventory.BMC.Key
 	byName map[string]int // by cluster/name, for machines without a known BMC
 	// byTrace has the machines by their last name and their last address, for nodes without a BMC.
-	byTrace map[string][]int
-	holds   []store.Hold
-	stale   []record.StaleMember
-	outlets []store.Outlet
-	// fallbacks are by cluster/name.
-	fallbacks map[string]record.Fallback
+	byTrace   map[string][]int
+	holds     []store.Hold
+	stale     []record.StaleMember
+	outlets   []store.Outlet
+	fallbacks []record.Fallback
 }
 
 // Load reads the machines of a state. Without a state, there are none.
@@ -50,9 +49,8 @@ func Load(s *store.Store) (*Known, error) {
 	if err != nil {
 		return nil, err
 	}
-	known := New(all, holds).WithStale(record.AllStale(clusters)).WithOutlets(outlets)
-	known.fallbacks, err = loadFallbacks(s)
-	return known, err
+	fallbacks, err := loadFallbacks(s)
+	return New(all, holds).WithStale(record.AllStale(clusters)).WithOutlets(outlets).WithFallbacks(fallbacks), err
 }
 
 // New indexes the machines and the holds of a state.

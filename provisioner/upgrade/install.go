@@ -219,8 +219,9 @@ func (n *node) failureWithLines(verdict Verdict, err error) *failure {
 }
 
 // adviseOnFullBootPartition names the only job that changes the size of that partition (siderolabs/talos#12551).
+// The rollout has drained the node, and allows no other drain while it is unfinished.
 func adviseOnFullBootPartition(s advice.Subject) string {
-	reinstall := advice.Install.Of(s.Cluster, s.Node).With("--reinstall", s.Node)
+	reinstall := advice.Install.Of(s.Cluster, s.Node).With("--reinstall", s.Node, "--no-drain")
 	return "its boot partition has no room for two images: choose a schematic with fewer extensions; or, when the inventory has the new version, wipe and reinstall it with " +
 		reinstall.Inline() + ", and then run " + resumeHint.For(s)
 }

@@ -130,8 +130,12 @@ func (c *Client) Machines(ctx context.Context) (*machines.Known, error) {
 	if err != nil {
 		return nil, err
 	}
+	fallbacks, err := c.readFallbacks(ctx)
+	if err != nil {
+		return nil, err
+	}
 	known, err := c.readMachines(ctx, holds)
-	return known.WithStale(pending.staleMembers()).WithOutlets(outlets), err
+	return known.WithStale(pending.staleMembers()).WithOutlets(outlets).WithFallbacks(fallbacks), err
 }
 
 // Hold puts a node on hold. The daemon records who did it.

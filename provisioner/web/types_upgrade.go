@@ -178,4 +178,6 @@ type UpgradeNode struct {
 	KubernetesName string `json:"kubernetesName,omitempty"`
 	// Fallback is the version of Talos that it ran before, from the end of its installer until its turn has ended well.
 	Fallback string `json:"fallback,omitempty"`
+	// Recovers means that its turn boots it from the network, because an earlier upgrade has lost it.
+	Recovers bool `json:"recovers,omitempty"`
 }

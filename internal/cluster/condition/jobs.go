@@ -157,10 +157,29 @@ func suspensions(f Facts) (found []web.Blocker) {
 	described := map[string]bool{store.SuspendedByFailure: len(f.failedNodes()) > 0, store.SuspendedByStop: len(stoppedRollout(f)) > 0}
 	for _, s := range f.Suspensions {
 		if s.Cluster = f.Cluster; !described[s.Cause] {
-			found = append(found, s.Blocker())
+			found = append(found, f.describeSuspension(s))
 		}
 	}
 	return found
+}
+
+// describeSuspension gives no command for one that keeps a recovered node from the upgrade that has lost it. Its blocker names those nodes.
+func (f Facts) describeSuspension(s web.Suspension) web.Blocker {
+	b := s.Blocker()
+	if s.Restoring || s.Kind == "" || rollout.Of(s.Kind).Version != rollout.TalosVersion {
+		return b
+	}
+	for _, n := range f.Rollout.Nodes {
+		if n.Recovers && n.State == string(upgrade.Upgraded) {
+			b.Nodes = append(b.Nodes, n.Node)
+		}
+	}
+	if len(b.Nodes) > 0 {
+		b.Hint = wording.FoldNames(b.Nodes) + " could not boot the new Talos, so revert or correct talosVersion or the schematic in the inventory; a running daemon then ends this, and otherwise `" +
+			b.Command + "` does; to resume earlier lets a daemon install the same Talos again"
+		b.Command = ""
+	}
+	return b
 }
 
 // acceptingFlags are the flags with which an operator accepts what a finding refuses.

@@ -99,9 +99,10 @@ func isLost(h web.NodeHealth) bool {
 	return h.Reason == reasonNoAnswer || h.Reason == reasonMaintenance
 }
 
-// MayNetBoot reports whether a node runs no config, although its BMC shows that it is powered on.
+// MayNetBoot reports whether a node runs no config, although it is powered on.
 func MayNetBoot(h web.NodeHealth) bool {
-	return isLost(h) && h.Power == string(bmc.On) && !h.Held
+	isOn := h.Power == string(bmc.On) || h.Reason == reasonMaintenance
+	return isLost(h) && isOn && !h.Held
 }
 
 // Summary returns what all nodes with a reason have in common, or "".

@@ -32,7 +32,7 @@ func (f Fallback) Remedy(hasBMC bool) string {
 		return "if its new Talos does not boot, " + byHand + ", and then make that the default with " + advice.TalosctlDirect("rollback").For(advice.Subject{Host: f.Host})
 	}
 	return "if " + advice.Console.Of(f.Cluster, f.Node).Inline() + " shows that its new Talos does not boot, " + f.Command().Inline() +
-		" brings " + f.Version + " back and keeps its data; you can also " + byHand
+		" brings " + f.Version + " back and keeps its data, if the node has install: true; you can also " + byHand
 }
 
 // Contents are parts of an image that a node reports.
