@@ -95,6 +95,9 @@ var ruleCases = map[inventory.Rule]ruleCase{
 	inventory.RuleBondUnused:     {broken: one("bond: {members: [a]}\n"), sound: one(addressed + "bond: {members: [a]}\n")},
 	inventory.RuleVIPTaken:       {broken: one(addressed + "vip: 10.0.0.1\n"), sound: one(addressed + "vip: 10.0.0.2\n")},
 	inventory.RuleNoRoute:        {broken: one(addressed + installable + "install: true\n"), sound: one(addressed + installable + "install: true\ngateway: 10.0.0.9\n")},
+	inventory.RuleNICUnlisted: {
+		broken: one(addressed + "mac: 0c:c4:7a:00:00:01\ninterface: 0c:c4:7a:00:00:02\n"), sound: one(addressed + "mac: 0c:c4:7a:00:00:01\ninterface: 3c:fd:fe:00:00:02\n"),
+	},
 	inventory.RuleCardRenamed: {
 		broken: one(addressed + "kernelArgs: net.ifnames=0\ninterface: eth0\n"), sound: one(addressed + "kernelArgs: net.ifnames=0\n"),
 	},

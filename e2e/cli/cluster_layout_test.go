@@ -172,7 +172,7 @@ func TestANewNodeGetsTheNetworkOfItsClusterAndInstalledOnesStay(t *testing.T) {
 	s.init("--addresses 198.51.100.15-198.51.100.20").says(t, exitDone)
 	want := make([]string, 5)
 	for i, role := range []string{"controlplane", "worker", "worker", "worker", "worker"} {
-		want[i] = fmt.Sprintf("%s 198.51.100.1%d boot%[2]d 120 02:00:00:00:0%[2]d:02+02:00:00:00:0%[2]d:03", role, i+1)
+		want[i] = fmt.Sprintf("%s 198.51.100.1%d boot%[2]d 120 eno2+eno3", role, i+1)
 	}
 	s.has("198.51.100.11", want...)
 	s.changesNothing("--control-planes n-5", exitRefused, "n-1 is installed")

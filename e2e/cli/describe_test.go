@@ -47,7 +47,12 @@ func TestDescribeShowsTheHardwareThatAnyRunSaw(t *testing.T) {
 	holdNode(t, f, "node-01", "a fan is loud")
 	installDemo(t, f) // It leaves the node alone.
 	startDaemon(t, f)
-	if diff := cmp.Diff(want, describedHardware(t, f)); diff != "" {
+	got := describedHardware(t, f)
+	if !got.Seen.After(want.Seen) {
+		t.Errorf("it was seen at %s, and then at %s", want.Seen, got.Seen)
+	}
+	want.Seen = got.Seen
+	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the hardware after two more runs (-want +got):\n%s", diff)
 	}
 	r := provision(t, "describe", "node-01", "--config", f.ConfigFile())

@@ -36,9 +36,6 @@ var rules = []rule{
 	// Targets of the Makefile: make itself proves that they exist, and tests prove what they do.
 	{page: "docs/reference/machine-configs.md", match: re(`provision config .*`), way: elsewhere, by: "TestAChangedPatchIsSeenEverywhereAndThenApplied"},
 	{match: re(`make build`), way: executed},
-	{match: re(`provision config apply .* --allow-breaking hostname`), way: elsewhere, by: "TestTheDaemonLeavesABreakingChangeToAPerson"},
-	{match: re(`git mv configs/.*`), way: elsewhere, by: "TestI20AnAdoptedClusterLosesNothingToAMissingInput"},
-	{match: re(`git mv nodes/.*`), way: elsewhere, by: "TestI11ARenamedClusterIsDoneAndNotTouched"},
 	{match: re(`(make|provision) demo`), way: elsewhere, by: "TestTheDemoProvisionsTwelveNodes"},
 	{match: re(`(make demo-|provision demo )ready`), way: elsewhere, by: "TestTheDemoOfClustersEndsWithSixReadyNodes"},
 	{match: re(`(make demo-|provision demo )upgrade`), way: elsewhere, by: "TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp"},
@@ -60,8 +57,6 @@ var rules = []rule{
 	// The commands of bmc.md are executed line by line in the tests of their package.
 	{match: re(`provision bmc power status --cluster k8s-prod`), way: executed},
 	{page: "docs/bmc.md", match: re(`provision (bmc|console) .*`), way: elsewhere, by: "TestTheCommandsOfTheBMCPageRun"},
-
-	// These pages need a cluster that `cluster init` has laid out, and more hardware.
 
 	// Tasks on a running cluster. These fleets have no Kubernetes API, hence --no-drain.
 	{page: "docs/secrets.md", match: re(`provision init --sops`), way: executed,
@@ -102,7 +97,6 @@ n=` + firstAddress + ` && talosctl --talosconfig configs/k8s-prod/talosconfig -e
 	{page: "docs/reference/backups.md", match: re(`provision install .* --reinstall node-03`), way: elsewhere, by: "TestI14ARestoreNeverLeavesAControlPlaneThatCouldFormASecondCluster"},
 	{match: re(`(sudo (?:-E )?)?provision install --cluster \S+( --until \w+| --max-failures 3| --yes)?`), way: executed, says: `4 done, 0 failed`},
 	{match: re(`sudo (?:-E )?provision install --cluster k8s-prod --node node-0\d( --until configured| --reinstall node-03)?`), way: executed, says: `1 done, 0 failed`},
-	{match: re(`provision plan --cluster k8s-prod --node node-03 --reinstall node-03`), way: executed, says: `will be wiped`},
 	{match: re(`provision plan --cluster k8s-prod --node node-01 --reinstall node-01 --accept-data-loss`), way: executed, says: `will be wiped`},
 	{page: "docs/reference/node-lifecycle.md#wipe-data-disks", match: re(`provision wipe .*`), way: executed, says: `data disks wiped`},
 	{page: "docs/reference/node-lifecycle.md#wipe-data-disks", match: re(`provision history .*`), way: executed, says: `(?s)/dev/vdb .* zeroes +yes.*/dev/vdc .* fast +yes`},
@@ -113,14 +107,11 @@ n=` + firstAddress + ` && talosctl --talosconfig configs/k8s-prod/talosconfig -e
 
 	{match: re(`provision events( --cluster k8s-prod -o json)?`), way: executed},
 	{match: re(`provision hold node-0\d --cluster k8s-prod --reason '.*'`), way: executed},
-	{match: re(`provision hold`), way: executed, says: `node-03`},
 	{match: re(`provision remove node-03 --cluster k8s-prod( --dry-run)?`), way: elsewhere, by: "TestI13NodesLeaveTheirClusterByOneCommand"},
-	{match: re(`provision remove node-03 --cluster k8s-prod --dead`), way: elsewhere, by: "TestADeadNodeLeavesWithoutBeingAsked"},
 	{match: re(`sudo provision (remove|install) node-03 --cluster k8s-prod( --to-maintenance --accept-dhcp)?`), way: elsewhere, by: "TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes"},
 	{page: "docs/reference/node-lifecycle.md", match: re(`provision release node-03 .*`), way: elsewhere, by: "TestANodeIsResetToMaintenanceAndInstalledAgainWithItsVolumes"},
 	{match: re(`provision release node-0\d --cluster k8s-prod`), way: executed},
 	{match: re(`provision console node-0\d --cluster k8s-prod`), way: executed, says: `ssh -p 22 provisioner@`},
-	{match: re(`provision bmc (info|power status|boot clear|power off) .*`), way: executed},
 
 	// These programs of others act on real clusters.
 	{match: re(`(talosctl|kubectl|ssh) .*|git clone .*`), way: excused, by: "lines of `talosctl`, `kubectl`, `docker`, `ssh` and `git clone`"},
@@ -197,8 +188,6 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	// The state.
 	{match: re(`provision state check`), way: executed},
 	{match: re(`provision state backup provision\.backup`), way: executed, before: `rm -f provision.backup`},
-	{match: re(`provision state restore provision\.backup --state /var/lib/provision-new`), way: executed},
-	{match: re(`provision plan --cluster k8s-prod --state /var/lib/provision-new`), way: executed, says: `node-01`},
 	{match: re(`provision state restore provision\.backup --state etcd://\S+`), way: elsewhere, by: "TestABackupIsRestoredFromEitherIntoEither"},
 
 	// Upgrades.

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -32,13 +33,13 @@ func TestHardwareHasPhysicalDevicesAndKeepsWhatCannotBeRead(t *testing.T) {
 		want.Disks[i].Attachment = "unknown"
 	}
 	for name, got := range map[string]*store.Hardware{
-		"new":      hardwareOf(o, nil),
-		"changed":  hardwareOf(o, &store.Hardware{Disks: []store.Disk{{Path: "/dev/vda"}}}),
-		"no disks": hardwareOf(talos.Observation{Links: o.Links}, want),
-		"no links": hardwareOf(talos.Observation{Disks: o.Disks}, want),
-		"nothing":  hardwareOf(talos.Observation{}, want),
+		"new":      hardwareOf(o, nil, false),
+		"changed":  hardwareOf(o, &store.Hardware{Disks: []store.Disk{{Path: "/dev/vda"}}}, false),
+		"no disks": hardwareOf(talos.Observation{Links: o.Links}, want, false),
+		"no links": hardwareOf(talos.Observation{Disks: o.Disks}, want, false),
+		"nothing":  hardwareOf(talos.Observation{}, want, false),
 	} {
-		if diff := cmp.Diff(want, got); diff != "" {
+		if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(store.Hardware{}, "Seen")); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}

@@ -109,6 +109,9 @@ func (s *Store) NoteWiped(cluster, run string, disks []WipedDisk) error {
 				wiped.Disks = append(wiped.Disks, next)
 			}
 		}
+		slices.SortStableFunc(wiped.Disks, func(a, b WipedDisk) int { // a retried disk returns to its place
+			return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Disk.Path, b.Disk.Path))
+		})
 	})
 	for _, w := range disks {
 		if err == nil && w.Verified {

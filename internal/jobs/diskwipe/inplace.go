@@ -36,8 +36,8 @@ func (j Job) InPlace(ctx context.Context, permit preflight.Permit, node prefligh
 	if err != nil {
 		return err
 	}
-	w := &wipeInPlace{DiskClient: node, job: j, permit: permit, done: done, ordered: map[string]store.DataDisk{}}
-	err = permit.WipeDataDisks(ctx, w, func() error { return nil }, meters{j.Tell, map[string]*meter{}}.report)
+	w := &wipeInPlace{job: j, permit: permit, done: done, ordered: map[string]store.DataDisk{}}
+	err = permit.WipeDataDisks(ctx, node, w.begin, meters{j.Tell, map[string]*meter{}}.report)
 	failed, isPartial := errors.AsType[fault.Parts](err)
 	if err != nil && !isPartial {
 		return err
@@ -66,9 +66,8 @@ func (j Job) readVerified(permit preflight.Permit) (ids []string, err error) {
 	return ids, err
 }
 
-// wipeInPlace is a client that leaves out the disks that are done, because zeroes take hours.
+// wipeInPlace leaves out the disks that are done, because zeroes take hours.
 type wipeInPlace struct {
-	preflight.DiskClient
 	job    Job
 	permit preflight.Permit
 	done   []string
@@ -76,20 +75,8 @@ type wipeInPlace struct {
 	ordered map[string]store.DataDisk
 }
 
-func (w *wipeInPlace) WipeDisks(ctx context.Context, host string, order talos.DiskWipe) error {
-	selectAll := order.Select
-	order.Select = func(usage []talos.DiskUsage) ([]string, error) {
-		paths, err := selectAll(usage)
-		if err != nil {
-			return nil, err
-		}
-		return w.begin(paths, usage)
-	}
-	return w.DiskClient.WipeDisks(ctx, host, order)
-}
-
-// begin gets the paths of the permit's disks in their order, and returns those to wipe.
-func (w *wipeInPlace) begin(paths []string, usage []talos.DiskUsage) (left []string, err error) {
+// begin gets the paths of the permit's disks in their order, and returns those to leave out.
+func (w *wipeInPlace) begin(paths []string, usage []talos.DiskUsage) (finished []string, err error) {
 	wipe := w.permit.DataWipe()
 	var disks []store.DataDisk
 	for i, disk := range wipe.Disks {
@@ -97,16 +84,17 @@ func (w *wipeInPlace) begin(paths []string, usage []talos.DiskUsage) (left []str
 			return u.Disk.DevPath == paths[i] && len(u.Signatures) == 0 && len(u.Holders) == 0
 		})
 		if isEmpty && slices.Contains(w.done, disk.ID) {
+			finished = append(finished, paths[i])
 			continue
 		}
-		left, disks = append(left, paths[i]), append(disks, disk)
+		disks = append(disks, disk)
 		w.ordered[paths[i]] = disk
 	}
 	if len(disks) == 0 {
-		return nil, nil
+		return finished, nil
 	}
 	wipe.Disks = disks
-	return left, w.job.note(w.permit.Machine().Node, disks, wipe.Method, false, "wiping "+Describe(wipe))
+	return finished, w.job.note(w.permit.Machine().Node, disks, wipe.Method, false, "wiping "+Describe(wipe))
 }
 
 func (w *wipeInPlace) noteResults(failed fault.Parts) error {

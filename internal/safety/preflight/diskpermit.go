@@ -3,6 +3,7 @@ package preflight
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -58,14 +59,24 @@ func (p Permit) selector(consent Consent, begin func() error) talos.DiskSelector
 	}
 }
 
-// WipeDataDisks wipes the disks of the consent while the machine runs. begin is called directly before, and its error prevents that.
-func (p Permit) WipeDataDisks(ctx context.Context, node DiskClient, begin func() error, progress func(talos.Disk, uint64)) error {
+// WipeDataDisks wipes the disks of the consent while the machine runs. Directly before, begin gets their present paths in the
+// order of the consent. It returns those that need no wipe, and its error prevents all.
+func (p Permit) WipeDataDisks(ctx context.Context, node DiskClient, begin func([]string, []talos.DiskUsage) ([]string, error), progress func(talos.Disk, uint64)) error {
 	if err := p.Covers(wipeDataDisks); err != nil {
 		return err
 	}
 	consent := p.consent
 	consent.Data.Reboot = false
-	return node.WipeDisks(ctx, p.machine.Host, talos.DiskWipe{Select: p.selector(consent, begin), Method: consent.Data.Method, Progress: progress})
+	selectAll := p.selector(consent, func() error { return nil })
+	selectLeft := func(usage []talos.DiskUsage) ([]string, error) {
+		paths, err := selectAll(usage)
+		if err != nil {
+			return nil, err
+		}
+		done, err := begin(paths, usage)
+		return slices.DeleteFunc(paths, func(path string) bool { return slices.Contains(done, path) }), err
+	}
+	return node.WipeDisks(ctx, p.machine.Host, talos.DiskWipe{Select: selectLeft, Method: consent.Data.Method, Progress: progress})
 }
 
 // ResetDataDisks wipes the disks of the consent with the fast method, during a reset. For a removal, that is the one of Reset or
