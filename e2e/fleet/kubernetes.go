@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -142,7 +143,7 @@ func (k *kubernetes) report(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := k.fleet.clusters.Watch(k.cluster)
 		k.fleet.clusters.SetCNI(k.cluster, k.api.HasCNI())
-		for _, n := range k.nodes() {
+		for _, n := range k.withAbandoned(k.nodes()) {
 			if err := k.reportNode(ctx, n); err != nil {
 				k.fleet.config.Log.Debug("a node cannot report to Kubernetes", "node", n.Name, "error", err)
 			}
@@ -156,6 +157,17 @@ func (k *kubernetes) report(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// withAbandoned adds the former names of renamed nodes, whose Node objects get no more heartbeats.
+func (k *kubernetes) withAbandoned(nodes []talosnode.NodeReport) []talosnode.NodeReport {
+	for name, told := range k.told {
+		inUse := slices.ContainsFunc(nodes, func(n talosnode.NodeReport) bool { return n.Name == name })
+		if told.Up && !inUse {
+			nodes = append(nodes, talosnode.NodeReport{Name: name, Registered: true})
+		}
+	}
+	return nodes
 }
 
 // reportNode sends what is new. The manifests come first, so that they exist when the node is Ready.

@@ -48,7 +48,8 @@ func (s *system) reconfigure(ctx context.Context, cfg config.Provider) {
 	s.mu.Unlock()
 	s.publishConfig(configres.ActiveID, cfg)
 	s.cluster.change(func() {
-		s.self.hostname, s.self.config = name, cfg
+		s.self.rename(name)
+		s.self.config = cfg
 		s.self.chooseAddresses()
 	})
 	s.renewCertificate(before, cfg)

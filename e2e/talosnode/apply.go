@@ -215,8 +215,6 @@ func (s *system) take(cfg config.Provider, req *machine.ApplyConfigurationReques
 		return nil // the config of a bare node is nobody's
 	case active.DiscoveryIdentityConfig().ClusterID() != cfg.DiscoveryIdentityConfig().ClusterID() || active.Machine().Type() != cfg.Machine().Type():
 		return errors.New("the emulated node cannot change its cluster or type; reset it")
-	case s.node.cfg.NodeObjects && s.chooseHostname(active) != s.chooseHostname(cfg):
-		return errors.New("the emulated node cannot change its host name in a cluster with a Kubernetes API; reset it")
 	}
 	s.endTry()
 	if mode == machine.ApplyConfigurationRequest_TRY {

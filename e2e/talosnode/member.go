@@ -61,6 +61,11 @@ func (s *system) join() {
 			s.cluster.sorted = append(s.cluster.sorted, p)
 			s.cluster.peers[s.key()], s.cluster.forming = p, true
 		}
+		for _, other := range s.cluster.sorted { // Kubernetes has one Node of a name, which its newest kubelet takes over
+			if other != p && !other.up && other.hostname == s.hostname {
+				other.registered = false
+			}
+		}
 		p.hostname, p.address, p.version, p.controlPlane = s.hostname, host, s.version, controlPlane
 		p.up, p.ready, p.etcdRuns = true, false, false
 		p.cutOff, p.network = false, s.node.network

@@ -49,6 +49,15 @@ func (p *peer) nodename() string {
 	return strings.ToLower(short)
 }
 
+// rename changes the hostname. The kubelet then restarts, and registers another Node (Talos: controllers/k8s/nodename.go).
+func (p *peer) rename(hostname string) {
+	before := p.nodename()
+	p.hostname = hostname
+	if p.object != nil && p.nodename() != before {
+		p.object = new(NodeObject)
+	}
+}
+
 // unlisted reports whether there is a Kubernetes API that has no object for the node.
 func (p *peer) unlisted() bool { return p.object != nil && !p.object.Exists }
 
