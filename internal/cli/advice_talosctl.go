@@ -26,7 +26,7 @@ func (a *app) adviseTalosconfig() {
 	}
 	files := append(s.talosconfigsOf(cluster), filepath.Join(s.configFolderOf(cluster), "talosconfig"))
 	if !exists(files[0]) {
-		say(a.errOut, "The talosctl commands above need the cluster's talosconfig: see %s\n", wording.ManualURL("secrets.md#use-talosctl"))
+		say(a.errOut, "The talosctl commands above need the cluster's talosconfig, which cluster init writes: see %s\n", wording.ManualURL("secrets.md#use-talosctl"))
 		return
 	}
 	say(a.errOut, "For the talosctl commands above, first run: export %s\n", quotedWords([]string{"TALOSCONFIG=" + rootForReports(files[0])}))

@@ -2,6 +2,7 @@ package dhcp
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -30,6 +31,10 @@ func (e *engine) discover(x exchange) Decision {
 func (e *engine) noAddress(x exchange, reserved netip.Addr) Decision {
 	if reserved.IsValid() {
 		message := fmt.Sprintf("%s gets no address: its reserved address %s is used by another machine: find that machine and free the address", x.MAC(), reserved)
+		if holder := e.table.byIP[reserved]; holder != nil && holder.key != x.key && holder.live(x.now) {
+			message = fmt.Sprintf("%s gets no address: its reserved address %s is leased to %s until %s: if that NIC was replaced, retry then; otherwise reboot that machine",
+				x.MAC(), reserved, net.HardwareAddr(holder.key.mac), holder.until.UTC().Format(time.RFC3339))
+		}
 		return Decision{
 			Reason:  "the reserved address is in use",
 			Ignored: NoAddress,

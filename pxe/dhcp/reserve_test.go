@@ -111,8 +111,8 @@ func TestLeaseOfANewlyReservedAddressIsKeptUntilItEnds(t *testing.T) {
 	c.advance(time.Hour - time.Second)
 	r.send(packet{mac: otherMAC, giaddr: relayAddress, options: with(discover, uefi())}.bytes())
 	p := <-problems
-	if p.Kind != ReservationBlocked || p.MAC != otherMAC || p.IP.String() != held {
-		t.Errorf("problem %+v, want that the reservation of %s is blocked", p, held)
+	if p.Kind != ReservationBlocked || p.MAC != otherMAC || p.IP.String() != held || !strings.Contains(p.Message, testMAC) {
+		t.Errorf("problem %+v, want that the reservation of %s is blocked by %s", p, held, testMAC)
 	}
 	c.advance(time.Second)
 	if got := r.lease(otherMAC); got != held { // the first answer that arrives, because the DISCOVER above got none
