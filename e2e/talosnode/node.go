@@ -138,7 +138,7 @@ func (n *Node) live(up chan<- error) {
 			tell(nil)
 			return
 		}
-		if disk := n.cfg.selectedSlot(); n.cfg.FromDisk && disk.Installed() && disk.Version == n.cfg.Faults.BrokenVersion {
+		if n.bootsBrokenVersion() {
 			tell(nil)
 			if !n.revertFailedBoot() || !n.leave(ending{kind: endsInReset}) {
 				return
@@ -255,4 +255,9 @@ func listenAddress(address string) string {
 		return address
 	}
 	return net.JoinHostPort(address, strconv.Itoa(constants.ApidPort))
+}
+
+func (n *Node) bootsBrokenVersion() bool {
+	disk := n.cfg.selectedSlot()
+	return n.cfg.FromDisk && disk.Installed() && disk.Version == n.cfg.Faults.BrokenVersion
 }

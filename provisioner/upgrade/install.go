@@ -43,7 +43,7 @@ func (n *node) runInstaller(ctx context.Context) (transition, error) {
 		switch {
 		case err != nil:
 			return transition{}, err
-		case n.installing() && booted(n.record, before) && (n.record.API == Legacy || sameVersion(before.Version, n.record.Target)):
+		case n.hasBootedInstallation(before):
 			return transition{State: Verifying, Message: "already rebooted"}, nil
 		case n.record.wasReinstalled(before):
 			return transition{State: Verifying, Message: "it was reinstalled with " + before.Version}, nil
@@ -106,6 +106,11 @@ func (n *node) pauseInstall(ctx context.Context, busy bool, deadline time.Time) 
 		}
 	}
 	return clock.Sleep(ctx, n.r.o.Timeouts.Poll)
+}
+
+// hasBootedInstallation reports whether a node has rebooted since an order to install, and so needs no second one.
+func (n *node) hasBootedInstallation(seen talos.Running) bool {
+	return n.installing() && booted(n.record, seen) && (n.record.API == Legacy || sameVersion(seen.Version, n.record.Target))
 }
 
 // wasReinstalled reports whether a node has got the Talos of its turn by a new installation.

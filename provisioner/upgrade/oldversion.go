@@ -50,7 +50,7 @@ func (n *node) explainOldImage(result Verdict, seen talos.Running) error {
 	f := &failure{verdict: result, err: errors.New(describe(r, result, seen))}
 	switch entry := verdict.UnbootedEntry(seen); {
 	case r.API == Legacy && len(r.Lines) > 0:
-		f = n.failureWithLines(VerdictInstaller, fmt.Errorf("Talos has rebooted into %s, because its upgrade failed", seen.Version)) //nolint:staticcheck // a name
+		f = n.failureWithLines(VerdictInstaller, fmt.Errorf("Talos has rebooted into %s, because its upgrade failed", seen.Version))
 		if f.hint == nil {
 			f.hint = stagedRetryHint
 		}

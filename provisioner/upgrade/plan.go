@@ -252,11 +252,7 @@ func (p planner) planNode(m Machine) PlanNode {
 		return n
 	}
 	n.Action = ActionUpgrade
-	checks := p.Software.checks()
-	if m.recovers {
-		checks = recoveryChecks
-	}
-	for _, check := range checks {
+	for _, check := range p.selectChecks(m) {
 		n.Findings = append(n.Findings, check(p, m, &n)...)
 	}
 	switch {

@@ -16,6 +16,13 @@ import (
 // recoveryChecks are those of nodeChecks that need no answer of the node.
 var recoveryChecks = []nodeCheck{checkPath, checkCompatibility, checkStops, checkSchematic, checkAPI, chooseInstaller, checkNetBoot, checkRepair}
 
+func (p planner) selectChecks(m Machine) []nodeCheck {
+	if m.recovers {
+		return recoveryChecks
+	}
+	return p.Software.checks()
+}
+
 // isLost reports whether a node has not come back from an upgrade, in a rollout that can boot it from the network.
 func (r *Runner) isLost(m Machine) bool {
 	return r.o.NetBoot != nil && m.Fallback != nil && !m.Running.Reached && m.Running.State != talos.Configured
