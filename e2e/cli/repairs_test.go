@@ -182,6 +182,14 @@ func TestAReinstallationFinishesWithoutADiskThatFailsItsWipe(t *testing.T) {
 	s.verdictIs(health.Healthy)
 }
 
+func TestAReinstallationOfANodeWithoutInstallTrueDoesNotSucceed(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, TimeScale: 0.01})
+	edit(t, s.Fleet, "nodes/prod/node-02.yaml", "install: true", "install: false")
+	s.onNode("install", "node-02", "--reinstall", "node-02", "--yes").says(t, exitRefused, "node-02.yaml")
+	s.wantHarmed()
+}
+
 func TestTheRecipeForDisposalLeavesNothingOnTheDisksOrInTheCluster(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Clusters: oneAndOne, TimeScale: 0.01, Adjust: func(m *fleet.Machine) { m.AddFormat("/dev/vdb", "xfs") }})

@@ -187,6 +187,23 @@ func TestWithADaemonStatusLeadsFromALostNodeToReady(t *testing.T) {
 	}
 }
 
+func TestAnUpgradeThatIsStoppedWhileItsNodeIsDownOffersTheRecovery(t *testing.T) {
+	t.Parallel()
+	s := newGitSite(t, fleet.Config{Clusters: oneAndOne, TimeScale: 0.01, Adjust: breakVersionOn("node-02")}, "", "")
+	s.allowInstalls()
+	s.pushTalos(before, after)
+	former, boots := s.machine("node-02").Disk.State(), s.boots()["node-02"]
+	p := s.start("--node", "node-02")
+	s.awaitMachine("it boots the new version", func() bool { return s.boots()["node-02"] > boots })
+	s.provision("stop").says(t, exitDone)
+	p.end()
+	s.eventually("its Node to be NotReady", func() bool { return s.remove("node-02", "--dead", "--dry-run").status == exitDone })
+	s.runQuoted(s.findBlocker(web.BlockerRolloutStopped).Hint, "pxe", "--yes").says(t, exitDone)
+	if got := s.machine("node-02").Disk.State(); got.Version != before || got.Volume != former.Volume {
+		t.Errorf("its disk has %s in the volume %s", got.Version, got.Volume)
+	}
+}
+
 // allowInstalls marks the nodes install: true, unless they are.
 func (s upgradeSite) allowInstalls() {
 	s.t.Helper()

@@ -142,10 +142,21 @@ func (s *session) runPlan(ctx context.Context, d client, request web.RunRequest,
 			s.warnOfSkipped(n.DataWipe.Skipped)
 		}
 	}
-	if err == nil {
-		s.warnOfLeftSuspensions(ctx, d)
+	if err != nil {
+		return err
 	}
-	return err
+	s.warnOfLeftSuspensions(ctx, d)
+	return reportSkippedReinstall(answer.Plan)
+}
+
+// reportSkippedReinstall keeps a script from taking a node for reinstalled that was no part of the job.
+func reportSkippedReinstall(plan install.Plan) error {
+	for _, n := range plan.Nodes {
+		if n.Reinstall && n.Action == install.ActionSkip {
+			return &statusError{exitRefused, n.Node + " was not reinstalled: " + n.Reason}
+		}
+	}
+	return nil
 }
 
 // showRun shows a run until it ends, and then how it ended.

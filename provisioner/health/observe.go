@@ -96,7 +96,8 @@ func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 			seen.Talos = talos.Running{Host: n.address()}
 		}
 		if n.machine != nil {
-			seen.Held = n.machine.Known.Hold != nil
+			hold := n.machine.Known.Hold
+			seen.Held = hold != nil && !hold.Removed
 			seen.Fallback = n.machine.Known.FallbackRemedy()
 		}
 		if object, listed := objects[seen.Talos.Kubernetes.Name]; listed {

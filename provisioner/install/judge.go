@@ -23,7 +23,7 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	}
 	switch {
 	case !n.Install && p.Reinstall:
-		return p.decide(ActionSkip, "install is not true in the inventory: set it there, and run this again")
+		return p.decide(ActionSkip, "install is not true in the inventory: set it in "+n.File+", and run this again")
 	case !n.Install:
 		return p.decide(ActionSkip, "install is not true in the inventory")
 	case c.ofOtherSite(n):

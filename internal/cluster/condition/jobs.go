@@ -149,6 +149,12 @@ func stoppedRollout(f Facts) []web.Blocker {
 	if i := slices.IndexFunc(f.Suspensions, func(s web.Suspension) bool { return s.Cause == store.SuspendedByStop }); i >= 0 {
 		b.Message, b.Since = "the "+f.rolloutTitle()+" was stopped by "+cmp.Or(f.Suspensions[i].By, "an operator"), f.Suspensions[i].Since
 	}
+	for _, n := range f.Rollout.Nodes {
+		if n.Fallback != "" { // the probes only report such a node once it has had the time to boot
+			fallback := record.Fallback{Cluster: f.Cluster, Node: n.Node, Version: n.Fallback}
+			b.Hint = joinHints("the upgrade of "+n.Node+" is installed, and not confirmed: "+fallback.Remedy(true), b.Hint)
+		}
+	}
 	return []web.Blocker{f.offerGivingUp(b)}
 }
 

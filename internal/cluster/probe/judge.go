@@ -189,14 +189,17 @@ func (n *node) completeHint(h web.NodeHealth) string {
 	if isLost(h) {
 		hint = cmp.Or(n.known.FallbackRemedy(), hint)
 	}
-	if isSilent && n.known.Hold != nil && h.Hint == "" {
-		return "it is on hold, so somebody may be working on it; when they are done, run " + advice.Release.Of(n.Cluster, n.Name).Inline()
+	if isSilent && n.isHeldByOperator() && h.Hint == "" {
+		return verdict.HeldHint(n.Cluster, n.Name)
 	}
 	if isSilent && n.cluster.etcd.Leader() != "" {
 		hint += "; " + verdict.DeadHint(n.Cluster, n.Name)
 	}
 	return hint
 }
+
+// isHeldByOperator is false for the hold of a removal, which nobody should be told to release.
+func (n *node) isHeldByOperator() bool { return n.known.Hold != nil && !n.known.Hold.Removed }
 
 // resetGrace is how long a node may still answer after the order to wipe itself, while it stops its pods.
 const resetGrace = 15 * time.Minute

@@ -63,7 +63,7 @@ func (c *cluster) buildObservation() verdict.Observation {
 		voter := n.controlPlane && (n.member() || n.known.Removed.IsZero() || c.isVoter(n))
 		seen := verdict.Node{Name: n.Name, ControlPlane: voter, Talos: verdict.AcceptFailures(n.Node, n.vitals.Running), Installed: n.known.InstalledInCluster() || !n.answered.IsZero()}
 		seen.Talos.Reached = n.answers()
-		seen.Held = n.known.Hold != nil
+		seen.Held = n.isHeldByOperator()
 		if object := n.object(); object != nil {
 			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours && !n.working}
 		}

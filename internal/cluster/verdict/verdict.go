@@ -184,11 +184,8 @@ func Judge(o Observation) Verdict {
 	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.networkFindings(), o.Warnings(), o.rotationFindings())
 	for i, f := range v.Findings {
 		f.Hint = Advise(f, advice.Subject{Cluster: o.Cluster, Node: f.Node, Host: hosts[f.Node]})
-		if f.Code == Unreachable && !o.isInstalled(f.Node) { // it may wait in maintenance mode at a leased address
-			f.Hint = "if it is not installed yet, " + advice.Plan.Of(o.Cluster).Inline() + " shows what it lacks; otherwise " + f.Hint
-		}
-		if f.Code == Unreachable && o.Etcd.Leader() != "" { // a removal needs the quorum
-			f.Hint += "; " + DeadHint(o.Cluster, f.Node)
+		if f.Code == Unreachable {
+			f.Hint = o.adviseOnUnreachable(f)
 		}
 		v.Findings[i] = f
 	}
@@ -198,8 +195,28 @@ func Judge(o Observation) Verdict {
 
 func (o Observation) subject() advice.Subject { return advice.Subject{Cluster: o.Cluster} }
 
-func (o Observation) isInstalled(name string) bool {
-	return slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.Name == name && n.Installed })
+// adviseOnUnreachable completes the remedy of a node that does not respond.
+func (o Observation) adviseOnUnreachable(f Finding) string {
+	var n Node
+	if i := slices.IndexFunc(o.Nodes, func(n Node) bool { return n.Name == f.Node }); i >= 0 {
+		n = o.Nodes[i]
+	}
+	if n.Held {
+		return HeldHint(o.Cluster, f.Node)
+	}
+	hint := f.Hint
+	if !n.Installed { // it may wait in maintenance mode at a leased address
+		hint = "if it is not installed yet, " + advice.Plan.Of(o.Cluster).Inline() + " shows what it lacks; otherwise " + hint
+	}
+	if o.Etcd.Leader() != "" { // a removal needs the quorum
+		hint += "; " + DeadHint(o.Cluster, f.Node)
+	}
+	return hint
+}
+
+// HeldHint is the remedy for a member that is on hold, and does not respond.
+func HeldHint(cluster, node string) string {
+	return "it is on hold, so somebody may be working on it; when they are done, run " + advice.Release.Of(cluster, node).Inline()
 }
 
 // RemoveDeadCommand returns the command that removes a node that does not respond.

@@ -170,6 +170,16 @@ func TestTheRemovalOfADeadNodeIsOnlyAdvisedWithAQuorum(t *testing.T) {
 	}
 }
 
+func TestAHeldNodeThatIsDownIsToBeReleasedAndNotRemoved(t *testing.T) {
+	t.Parallel()
+	o := sound()
+	o.Nodes[3].Talos, o.Nodes[3].Held = talos.Running{}, true
+	f := Judge(o).Findings[0]
+	if !strings.Contains(f.Hint, "`provision release n3 --cluster prod`") || strings.Contains(f.Hint, "--dead") {
+		t.Errorf("the finding is %+v", f)
+	}
+}
+
 func TestARotationIsTheLikelyCauseOnlyForAMachineOfTheCluster(t *testing.T) {
 	t.Parallel()
 	const command = "`provision cluster rotate prod --from-cluster --talosconfig FILE`"
