@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -15,7 +16,10 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/internal/testutil/clitest"
 	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 func (g growingCluster) readNodeFile(name string) string {
@@ -188,6 +192,35 @@ func TestAReinstallationOfANodeWithoutInstallTrueDoesNotSucceed(t *testing.T) {
 	edit(t, s.Fleet, "nodes/prod/node-02.yaml", "install: true", "install: false")
 	s.onNode("install", "node-02", "--reinstall", "node-02", "--yes").says(t, exitRefused, "node-02.yaml")
 	s.wantHarmed()
+}
+
+func TestANewServerAtTheBMCAddressOfADeadOneIsShownAsNotInstalled(t *testing.T) {
+	t.Parallel()
+	s := newGitSite(t, fleet.Config{Clusters: oneAndOne, TimeScale: 0.01}, "", "")
+	s.kill("node-02")
+	s.remove("node-02", "--dead", "--yes").says(t, exitDone)
+	m, dir := s.machine("node-02"), folderOf(s.Fleet)
+	dead := m.Hardware.Serial
+	if err := m.ReplaceServer(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, folder := range []string{"nodes", "configs"} {
+		clitest.RunGit(t, dir, "mv", folder+"/prod/node-02.yaml", folder+"/prod/node-07.yaml")
+	}
+	edit(t, s.Fleet, "nodes/prod/node-07.yaml", dead, m.Hardware.Serial)
+	edit(t, s.Fleet, "configs/prod/node-07.yaml", "node-02", "node-07")
+	s.push()
+
+	var detail web.NodeDetail
+	s.eventually("the new server to be no member", func() bool {
+		described := provision(t, "describe", "node-07", "--config", s.ConfigFile(), "-o", "json")
+		return json.Unmarshal([]byte(described.out), &detail) == nil && detail.Health != nil && detail.Health.Status == lifecycle.NotMember
+	})
+	if detail.Hold != nil {
+		t.Errorf("it has the hold %+v", detail.Hold)
+	}
+	s.runQuoted(detail.Health.Hint, "install", "--yes").says(t, exitDone)
+	s.untilReady()
 }
 
 func TestTheRecipeForDisposalLeavesNothingOnTheDisksOrInTheCluster(t *testing.T) {
