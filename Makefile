@@ -106,7 +106,7 @@ e2e-cluster: deps-cluster ## Install, change and upgrade clusters of real Talos 
 	$(STATIC) E2E=required CLUSTER=all go test $(GOTEST) -timeout 240m -parallel $(LABSHARED) -v $(TESTFLAGS) ./e2e/cluster
 
 e2e-vm: deps-vm ## Install, upgrade, roll back and wipe real Talos on a machine in QEMU (root; two idle cores)
-	$(STATIC) E2E=required CLUSTER=vm go test $(GOTEST) -timeout 180m -v -run TestAVirtualMachine $(TESTFLAGS) ./e2e/cluster
+	$(STATIC) E2E=required CLUSTER=vm go test $(GOTEST) -timeout 240m -v -run TestAVirtualMachine $(TESTFLAGS) ./e2e/cluster
 
 chaos: deps ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make, and as many stops of a daemon
 	$(STATIC) CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos

@@ -44,8 +44,12 @@ func (s *vmSite) followReadme(inMaintenance func()) {
 
 func (s *vmSite) enterReadme(commands []string, inMaintenance func()) {
 	configured := false
+	controlPlane := "node-01"
+	if s.isControlPlane {
+		controlPlane, s.address = vmName, "10.40.0.11"
+	}
 	for _, command := range commands {
-		command = regexp.MustCompile(`--control-planes \S+`).ReplaceAllString(command, "--control-planes node-01")
+		command = regexp.MustCompile(`--control-planes \S+`).ReplaceAllString(command, "--control-planes "+controlPlane)
 		if configured {
 			// The run from powered off to Ready is typed in its short form, so that both forms are covered.
 			command = strings.Replace(command, "provision install ", "provision ", 1)
@@ -95,11 +99,17 @@ func (s *vmSite) fitInventory(command string) {
 		}
 		l.SetKeys("nodes/_defaults.yaml", "kernelArgs: "+taloslab.KernelArgs+"\n")
 		l.SetKeys("provision.yaml", "budgets: {minRebootInterval: 1s}\n")
+	case strings.HasPrefix(command, "provision inventory discover") && s.isControlPlane:
+		s.enter("rm nodes/k8s-prod/node-01.yaml")
 	case strings.HasPrefix(command, "provision cluster init"):
 		l.SetKeys("nodes/k8s-prod/_defaults.yaml", "kubernetesVersion: "+taloslab.NewKubernetes+"\n")
 		patches := l.Patches(l.Contract())
-		l.SetKeys("nodes/k8s-prod/node-01.yaml", "interface: "+taloslab.NIC+"\n")
-		l.WriteFile("configs/k8s-prod/node/node-01/lab.yaml", patches.Container)
+		if s.isControlPlane {
+			l.WriteFile("configs/k8s-prod/controlplane/lab-vm.yaml", taloslab.VMControlPlanePatch)
+		} else {
+			l.SetKeys("nodes/k8s-prod/node-01.yaml", "interface: "+taloslab.NIC+"\n")
+			l.WriteFile("configs/k8s-prod/node/node-01/lab.yaml", patches.Container)
+		}
 		l.WriteFile("configs/k8s-prod/controlplane/lab.yaml", patches.ControlPlane)
 		l.WriteFile("configs/k8s-prod/controlplane/lab-cni.yaml", patches.CNI)
 		l.WriteFile("configs/k8s-prod/node/"+vmName+"/lab.yaml", patches.VM)

@@ -80,6 +80,8 @@ type vmSite struct {
 	readme []string
 	// address is where the VM answers now.
 	address string
+	// isControlPlane means that the VM is the cluster's only node.
+	isControlPlane bool
 	// patches are further config patches for the installation, by their paths in the folder of the cluster.
 	patches map[string]string
 }
@@ -103,7 +105,9 @@ func (s *vmSite) kubernetes() *rest.RESTClient {
 // awaitSettled waits for the workload, and then for Talos.
 func (s *vmSite) awaitSettled() {
 	s.Helper()
-	awaitServing(s.lab, s.kubernetes(), 1)
+	if !s.isControlPlane {
+		awaitServing(s.lab, s.kubernetes(), 1)
+	}
 	s.awaitSteady()
 }
 

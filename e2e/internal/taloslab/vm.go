@@ -46,6 +46,8 @@ type VMSpec struct {
 	Talos string
 	// Disks are further, empty disks of the VM, from /dev/vdd on.
 	Disks []VMDisk
+	// BrokenKernel means that the kernel of BrokenTalos panics, which nothing rolls back. Otherwise its machined fails.
+	BrokenKernel bool
 }
 
 // RunVM runs test in a new lab with two machines that are off: one in a rack, for a control plane in
@@ -57,7 +59,7 @@ func RunVM(t *testing.T, spec VMSpec, limit time.Duration, test func(*Lab, *VM))
 		needs.Lacking(t, "%v", err)
 	}
 	run(t, spec.Talos, limit, "talos/"+BrokenTalos, "make deps-vm", func(l *Lab) {
-		l.packImages(2)
+		l.packImages(2, spec)
 		l.serveRegistry(vmRegistryAddress, l.writeVMImage)
 		l.startRack(1, vmVersions, readBootFile)
 		test(l, l.newVM(spec))

@@ -29,11 +29,14 @@ const KernelArgs = "talos.platform=metal console=ttyS0 slab_nomerge pti=on print
 var vmVersions = []string{TalosVersion, PreviousTalos, BrokenTalos}
 
 // ukiArgs returns the kernel arguments in the UKI of a version.
-func ukiArgs(version string) string {
-	if version == BrokenTalos {
-		return KernelArgs + " talos.experimental.wipe=invalid"
+func ukiArgs(version string, spec VMSpec) string {
+	switch {
+	case version != BrokenTalos:
+		return KernelArgs
+	case spec.BrokenKernel:
+		return KernelArgs + " rdinit=/missing" // the kernel then looks for a root file system, and panics
 	}
-	return KernelArgs
+	return KernelArgs + " talos.experimental.wipe=invalid"
 }
 
 // An emulated CPU pulls and unpacks about 1 MB a second. So all large files are on a read-only disk, and
@@ -52,13 +55,18 @@ var (
 	vmRootScript string
 	//go:embed vmboot.sh
 	vmBootScript string
+
+	// VMControlPlanePatch is what a VM needs as a control plane with the version contract of PreviousTalos.
+	//
+	//go:embed patches/v1.13/vm-controlplane.yaml
+	VMControlPlanePatch string
 )
 
 // releaseHome is the folder of a version's machined, installer and UKI on the root disk.
 func releaseHome(version string) string { return "usr/lib/talos/" + version }
 
 // packImages makes the root disk, and the boot files of each version.
-func (l *Lab) packImages(node int) {
+func (l *Lab) packImages(node int, spec VMSpec) {
 	l.t.Helper()
 	const root = vmFolder + "/root"
 	l.check(os.MkdirAll(vmFolder, 0o750))
@@ -69,7 +77,7 @@ func (l *Lab) packImages(node int) {
 		out := filepath.Join(vmFolder, version)
 		l.Shell(shared + fmt.Sprintf("VERSION=%s OUT=%s PROGRAMS='%s/talos/%s' HOME_OF_VERSION=%s ROOT_DISK=%s EXTENSIONS='%s'\n%s",
 			version, out, l.programs, version, releaseHome(version), vmRootDevice, extensionsConfig(fleet.VanillaSchematic), vmBootScript))
-		l.check(bootImage(version).WriteUKI(l.programs+"/debian/linuxx64.efi.stub", filepath.Join(root, releaseHome(version), "vmlinuz.efi"), ukiArgs(version)))
+		l.check(bootImage(version).WriteUKI(l.programs+"/debian/linuxx64.efi.stub", filepath.Join(root, releaseHome(version), "vmlinuz.efi"), ukiArgs(version, spec)))
 	}
 	l.Shell(fmt.Sprintf("mksquashfs %s %s -quiet -no-progress -all-root -noI -noD -noF -noX -no-duplicates; rm -r %[1]s", root, vmRootImage))
 }
@@ -97,6 +105,8 @@ func (l *Lab) writeVMImage(layer *layerWriter, name, tag string) error {
 	switch {
 	case name == "kubelet":
 		return layer.addLink("usr/local/bin/kubelet", vmHostRoot+"usr/lib/kubernetes/"+tag+"/kubelet")
+	case name == "kube-apiserver", name == "kube-controller-manager", name == "kube-scheduler":
+		return layer.addLink("usr/local/bin/"+name, "/usr/lib/kubernetes/"+tag+"/"+name)
 	case name == fleet.VanillaSchematic && slices.Contains(vmVersions, tag):
 		return l.writeInstaller(layer, tag)
 	}

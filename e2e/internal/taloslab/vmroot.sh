@@ -22,7 +22,6 @@ mkdir -p "$(dirname "$CNI_FILE")"
 printf '%s' "$CNI" >"$CNI_FILE"
 printf '%s' "$CNI_PART" >"$CNI_PART_FILE"
 cp -r "$FILES/programs/kubernetes" usr/lib/
-find usr/lib/kubernetes -type f ! -name kubelet -delete
 
 # The policy mac gives a NIC the name enx plus its address, by which a bond selects it.
 cat >usr/lib/systemd/network/10-lab.link <<END
