@@ -127,7 +127,7 @@ func (r *Runner) health(ctx context.Context, s Survey) []Finding {
 	case r.o.NoHealth:
 		return r.skipHealth("skipping Talos' health check because of --no-health")
 	case r.o.NoDrain: // also without the flag, in the recovery of the only control plane
-		return r.skipHealth("skipping Talos' health check, because this rollout does not use the Kubernetes API")
+		return r.skipHealth("skipping Talos' health check, because this rollout does not use the Kubernetes API, as with --no-drain")
 	}
 	request, host := s.observation().HealthRequest(), ""
 	request.OtherNodes, request.Once, request.Timeout = len(s.Strangers) > 0, true, min(4*r.o.Timeouts.Call, max(r.o.Timeouts.Gate, r.o.Timeouts.Call))
