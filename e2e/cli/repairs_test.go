@@ -88,6 +88,24 @@ func TestDiscoverShowsTheNewNICOfANodeThatIsNotHeld(t *testing.T) {
 	}
 }
 
+func TestANewNICGetsTheAddressThatTheOldOneHasJustLeased(t *testing.T) {
+	t.Parallel()
+	g := newGrowingCluster(t, 2)
+	m := g.Machines()[1]
+	old := m.Hardware.MACs[1]
+	edit(t, g.Fleet, "nodes/demo/node-02.yaml", "interface: eno2", "interface: "+old)
+	g.do("install --yes").says(t, exitDone)
+	g.do("install --yes --node node-02 --reinstall node-02 --no-drain").says(t, exitDone)
+	g.do("hold node-02 --reason repair").says(t, exitDone)
+	if err := m.ReplaceNIC(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	g.discover(1, "--yes").says(t, exitDone)
+	g.do("release node-02").says(t, exitDone)
+	g.do("install --yes --node node-02 --reinstall node-02 --no-drain").says(t, exitDone)
+	g.do("cluster health").says(t, exitDone)
+}
+
 func TestDiscoverGivesNoHeldNodeTheMachineOfAnother(t *testing.T) {
 	t.Parallel()
 	g := newGrowingCluster(t, 2)
@@ -190,6 +208,7 @@ func TestAReinstallationOfANodeWithoutInstallTrueDoesNotSucceed(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, TimeScale: 0.01})
 	edit(t, s.Fleet, "nodes/prod/node-02.yaml", "install: true", "install: false")
+	s.onNode("plan", "node-02", "--reinstall", "node-02").says(t, exitRefused, "node-02.yaml")
 	s.onNode("install", "node-02", "--reinstall", "node-02", "--yes").says(t, exitRefused, "node-02.yaml")
 	s.wantHarmed()
 }

@@ -73,7 +73,7 @@ func (s *session) reportPlan(ctx context.Context, d client, p wholePlan) error {
 	if p.Uncompared = append(uncomparedNodes(p.Plan), p.Uncompared...); p.compared {
 		p.Summary = planSummary(p)
 	}
-	if err := cmp.Or(s.printPlan(p), planStatus(p.Plan)); err != nil || p.Restore == nil {
+	if err := cmp.Or(s.printPlan(p), planStatus(p.Plan), reportSkippedReinstall(p.Plan)); err != nil || p.Restore == nil {
 		return err
 	}
 	return &statusError{status: exitRefused}

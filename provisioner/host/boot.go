@@ -71,7 +71,7 @@ func (h *Host) answer(o *dhcp.Options, c *install.Controller, nodes []inventory.
 		interfaces = []string{o.Interface}
 	}
 	o.OnLease, o.OnProblem, o.OnPacket = c.ObserveLease, c.ObserveProblem, each(h.opts.Metrics.DHCP, c.ObserveDHCP(interfaces...))
-	o.HTTPPath, o.Admit = c.HTTPPath, h.admit(c)
+	o.HTTPPath, o.Admit, o.Replaces = c.HTTPPath, h.admit(c), c.ReplacesNIC
 	if o.Mode == dhcp.ModeServer {
 		o.Reservations, o.Taken = Reservations(o.Subnets, nodes, h.opts.Log), Taken(nodes)
 	}

@@ -49,6 +49,16 @@ func (c *Controller) KnowsMAC(mac string) bool {
 	return c.fleet.Match(identity.Facts{MACs: []string{mac}}).Outcome != identity.Nobody
 }
 
+// ReplacesNIC reports whether mac belongs to an armed node, and former to no other node. The preflight has found
+// no other Talos at the address of an armed node, and Talos takes that address with or without a lease.
+func (c *Controller) ReplacesNIC(mac, former string) bool {
+	n := c.byMAC(mac)
+	if n == nil || !n.armed() {
+		return false
+	}
+	return !c.KnowsMAC(former) || c.byMAC(former) == n
+}
+
 // ObserveTFTP notes that a node has downloaded an iPXE binary, or could not.
 func (c *Controller) ObserveTFTP(t tftp.Transfer) {
 	if t.Diagnosis != "" {

@@ -51,7 +51,7 @@ func (n *node) probe(ctx context.Context) (transition, error) {
 		if bootedConfigured || n.missedWipe(ctx, host) {
 			return n.cameUpConfigured()
 		}
-		n.lastObstacle = "a configured Talos responds at " + host + ", and its identity is unknown"
+		n.lastObstacle = "a configured Talos responds, and its identity is unknown"
 	case talos.Unreachable:
 		return transition{}, n.checkOtherAddress(ctx)
 	}

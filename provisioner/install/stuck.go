@@ -30,11 +30,12 @@ func (n *node) stuck() (Cause, string) {
 
 // lastSeen says how far the node came by its own requests.
 func (n *node) lastSeen() (Cause, string) {
-	if n.lastObstacle != "" {
-		return CauseWrongMachine, fmt.Sprintf("at %s %s", n.host(), n.lastObstacle)
-	}
 	seen := n.observed()
 	stage := seen.stage
+	gotNoAddress := stage == stageNone && seen.noAddress != ""
+	if n.lastObstacle != "" && !gotNoAddress { // without an address, the firmware goes on to the old installation
+		return CauseWrongMachine, fmt.Sprintf("at %s %s", n.host(), n.lastObstacle)
+	}
 	last, heard := n.findLastPacket()
 	switch {
 	case seen.refused != "" && stages[stage].rank < stages[stageScript].rank:
@@ -43,7 +44,7 @@ func (n *node) lastSeen() (Cause, string) {
 		return CauseMedium, "its Talos API never responded after it was started from virtual media"
 	case n.SecureBoot && signedStuck[stage] != "":
 		return signedStuck[stage], "last progress: " + stages[stage].message
-	case stage == stageNone && seen.noAddress != "":
+	case gotNoAddress:
 		return CauseNoAddress, seen.noAddress
 	case stage == stageNone && heard:
 		return CauseNoScript, last.String()

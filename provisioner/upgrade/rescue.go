@@ -23,7 +23,7 @@ func (n *node) rescue(ctx context.Context, seen talos.Running) (transition, erro
 	power, err := n.r.o.BMC.PowerState(ctx, n.record.Node)
 	switch {
 	case err != nil:
-		return gone(false, "it did not come back, and its BMC does not respond: %w", err)
+		return gone(false, "it did not come back, and its power state is unknown: %w", err)
 	case n.record.Rescued:
 		return gone(true, "it did not come back, even after a power cycle; its power is %s: %w", power, seen.Err)
 	case !n.r.o.BMCRescue && power == "Off": // the error of the connection would only guess

@@ -13,6 +13,7 @@ import (
 // discover offers an address and reserves it, so that two clients that ask at the same time never
 // get the same offer (ironic-image#195).
 func (e *engine) discover(x exchange) Decision {
+	e.endReplacedLease(x)
 	ip, ok := e.table.choose(x.key, x.wanted(), x.now)
 	if !ok {
 		return e.noAddress(x, ip)

@@ -56,6 +56,10 @@ type Options struct {
 	// the serving goroutine for each request and must not block. nil serves every machine. Whether
 	// a machine is installed still depends on its boot script.
 	Admit func(mac string) Admission
+	// Replaces reports whether the NIC mac has taken the place of the NIC former, which still holds the
+	// address that is now reserved for mac. That lease then ends, unless the address is in a range. It
+	// runs on the serving goroutine and must not block. With nil, every lease runs until its end.
+	Replaces func(mac, former string) bool
 	// Unicast sends an Ethernet frame to clients without an address, unless they asked for a
 	// broadcast. It needs CAP_NET_RAW. It is off by default, because broadcasts reach every client.
 	Unicast bool

@@ -2,6 +2,7 @@ package dhcp
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -12,9 +13,9 @@ import (
 // changed.
 //
 // Leases are kept. If another client holds a reserved address, the address goes to its new owner
-// when that lease ends or when the holder asks to renew it. A machine that lost its reservation
-// keeps the address until the lease ends, and then gets one from the range. In ModeProxy there are
-// no reservations, and the call has no effect.
+// when that lease ends, when the holder asks to renew it, or by Options.Replaces. A machine that lost
+// its reservation keeps the address until the lease ends, and then gets one from the range. In
+// ModeProxy there are no reservations, and the call has no effect.
 func (s *Server) SetReservations(reservations map[string]netip.Addr, taken ...netip.Addr) error {
 	o := s.engine.options // not written after New
 	if o.Mode == ModeProxy {
@@ -92,6 +93,20 @@ func (t *table) leaving(k key, ip netip.Addr, now time.Time) time.Duration {
 		return left
 	}
 	return 0
+}
+
+// endReplacedLease frees the client's reserved address from the NIC that the client replaces. A lease
+// from a range stays, because any machine may have got it.
+func (e *engine) endReplacedLease(x exchange) {
+	ip, reserved := e.table.fixed[x.key]
+	holder := e.table.byIP[ip]
+	if !reserved || holder == nil || e.options.Replaces == nil {
+		return
+	}
+	hasLostReservation := e.table.leaving(holder.key, ip, x.now) > 0
+	if hasLostReservation && e.options.Replaces(x.MAC().String(), net.HardwareAddr(holder.key.mac).String()) {
+		e.table.remove(holder)
+	}
 }
 
 // bounded limits the lease time to the remaining time of a lease that may not be renewed.

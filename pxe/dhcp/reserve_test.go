@@ -276,3 +276,38 @@ func TestReservationsMoveUnderLoad(t *testing.T) {
 	close(done)
 	group.Wait()
 }
+
+func TestAReplacedNICLosesItsLeaseOnlyOfAFormerReservation(t *testing.T) {
+	t.Parallel()
+	const fixed = "127.10.0.77"
+	for name, tc := range map[string]struct {
+		before             map[string]netip.Addr
+		replaces, wantsEnd bool
+	}{
+		"replaced":     {reservations(testMAC, fixed), true, true},
+		"not replaced": {reservations(testMAC, fixed), false, false},
+		"from a range": {nil, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			problems := make(chan Problem, 8)
+			r, s, _ := serveRelay(t, func(o *Options) {
+				o.Reservations, o.OnProblem = tc.before, func(p Problem) { problems <- p }
+				o.Replaces = func(mac, former string) bool { return tc.replaces && mac == otherMAC && former == testMAC }
+			})
+			held := r.lease(testMAC)
+			setReservations(t, s, otherMAC, held)
+			holder := testMAC
+			if tc.wantsEnd {
+				holder = otherMAC
+				r.lease(otherMAC)
+			} else {
+				r.send(packet{mac: otherMAC, giaddr: relayAddress, options: with(discover, uefi())}.bytes())
+				<-problems
+			}
+			if leases := s.Leases(); len(leases) != 1 || leases[0].MAC != holder || leases[0].IP.String() != held {
+				t.Errorf("the leases are %+v, want %s for %s", leases, held, holder)
+			}
+		})
+	}
+}
