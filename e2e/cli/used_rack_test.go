@@ -212,7 +212,7 @@ func TestI21ARemovalNamesTheDisksThatAnUnfinishedOneHasNotWiped(t *testing.T) {
 	s.provision("resume", "--yes").says(t, exitRefused, "another machine", "resume --cluster prod --abandon")
 	swapFiles(t, s.Fleet, "prod/node-02.yaml", "prod/node-03.yaml")
 	s.provision("resume", "--exclude", "node-02").says(t, exitDone)
-	s.remove("node-02", "--yes").says(t, exitDone, "warning: node-02: /dev/vdb", "--wipe-data-disks=zeroes")
+	s.remove("node-02", "--yes").says(t, exitDone, "warning: node-02: /dev/vdb", syscall.EIO.Error())
 	if skipped := s.skippedByNewestJob()["node-02"]; !slices.Equal(skipped, []string{"/dev/vdb"}) {
 		t.Errorf("the history has skipped %q", skipped)
 	}

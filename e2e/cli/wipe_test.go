@@ -65,7 +65,7 @@ func TestAWipeIsRefusedUntilItsPrintedCommandCleansCephAndLVM(t *testing.T) {
 	if left := s.disksLeft("node-02"); !slices.Equal(left, []string{"/dev/vdd"}) || len(m.Boots()) != 2 || len(s.disksLeft("node-03")) != 3 {
 		t.Errorf("%v are left, after the boots %+v", left, m.Boots())
 	}
-	if diff := cmp.Diff([]string{lvm + " zeroes verified", ceph + " zeroes verified"}, s.wipedBy("wipe")); diff != "" {
+	if diff := cmp.Diff([]string{ceph + " zeroes verified", lvm + " zeroes verified"}, s.wipedBy("wipe")); diff != "" {
 		t.Errorf("history (-want +got):\n%s", diff)
 	}
 	provision(t, "history", "--config", s.ConfigFile()).says(t, exitDone, ceph, lvm)
@@ -111,7 +111,7 @@ func TestARemovalWipesAllDataDisksAsItsPlanSays(t *testing.T) {
 
 	s.onNode("wipe", "node-03", "--disk", "/dev/vdb", "--method", "zeroes", "--yes").says(t, exitDone)
 	s.remove("node-03", "--wipe-data-disks", "--yes").says(t, exitDone)
-	want := []string{serial("node-03", "/dev/vdb") + " fast verified", serial("node-03", "/dev/vdd") + " fast verified", serial("node-03", "/dev/vdc") + " fast"}
+	want := []string{serial("node-03", "/dev/vdb") + " fast verified", serial("node-03", "/dev/vdc") + " fast", serial("node-03", "/dev/vdd") + " fast verified"}
 	if diff := cmp.Diff(want, s.wipedBy("removal")); diff != "" || slices.Contains(s.machine("node-03").LeftOn("/dev/vdc"), talosnode.PhysicalVolume) {
 		t.Errorf("%v are left; history (-want +got):\n%s", s.disksLeft("node-03"), diff)
 	}

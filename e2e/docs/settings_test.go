@@ -57,7 +57,7 @@ var settings = map[string]setting{
 	"docs/install.md":                                                   {fleet: fresh, before: install},
 	"docs/operations.md":                                                {fleet: fresh, before: install},
 	"docs/troubleshooting.md":                                           {fleet: fresh, before: install},
-	"docs/upgrades.md#add-a-system-extension":                           {fleet: running, edits: true},
+	"docs/upgrades.md#add-a-system-extension":                           {fleet: withoutSchematics(running), edits: true},
 	"docs/secrets.md":                                                   {fleet: fresh, before: laidOut, tools: []string{"sops"}},
 	"docs/configs.md":                                                   {fleet: fresh, before: laidOut + ` && sed -i 's/grace: 2s/&, tryTimeout: 15s/' provision.yaml`, edits: true},
 	"docs/migration.md#migrate-to-talos-114-documents":                  {fleet: fresh, before: install + " && " + layOut + " && " + oldContract + " && " + install},
@@ -91,6 +91,12 @@ func settingOf(scope string) setting {
 
 func configured(c fleet.Config) fleet.Config {
 	c.MachineConfigs = true
+	return c
+}
+
+// withoutSchematics makes the Image Factory learn each schematic, and so the extensions of its images.
+func withoutSchematics(c fleet.Config) fleet.Config {
+	c.RegisterSchematics = true
 	return c
 }
 
