@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -192,11 +193,11 @@ func detailRows(d web.NodeDetail) [][]string {
 		{"BMC:", listed.BMC},
 		{"Outlet:", listed.Outlet},
 		{"Machine:", strings.TrimSpace(r.Vendor + " " + r.Model)},
-		{"Serial:", cmp.Or(r.Facts.Serial, listed.Facts.Serial)},
-		{"Board serial:", cmp.Or(r.Facts.BoardSerial, listed.Facts.BoardSerial)},
-		{"UUID:", cmp.Or(r.Facts.UUID, listed.Facts.UUID)},
+		{"Serial:", reportedID(r.Facts.Serial, listed.Facts.Serial, identity.NormalizeSerial)},
+		{"Board serial:", reportedID(r.Facts.BoardSerial, listed.Facts.BoardSerial, identity.NormalizeSerial)},
+		{"UUID:", reportedID(r.Facts.UUID, listed.Facts.UUID, identity.NormalizeUUID)},
 		{"BMC GUID:", r.Facts.GUID},
-		{"MACs:", cmp.Or(strings.Join(r.Facts.MACs, ", "), strings.Join(listed.Facts.MACs, ", "))},
+		{"MACs:", reportedMACs(r.Facts.MACs, listed.Facts.MACs)},
 		{"Node ID:", listed.Facts.NodeID},
 		{"Booted from:", r.BootMAC},
 		{"Identified by:", string(r.IdentifiedBy)},
@@ -209,6 +210,25 @@ func reported(value, listed string) string {
 		return cmp.Or(value, listed)
 	}
 	return value + " (inventory: " + listed + ")"
+}
+
+// reportedID adds the inventory's value if it names another part: the state keeps a replaced one until the node's next job.
+func reportedID(value, listed string, normalize func(string) string) string {
+	if normalize(value) == normalize(listed) {
+		return cmp.Or(value, listed)
+	}
+	return reported(value, listed)
+}
+
+// reportedMACs adds the inventory's MACs if the machine has not reported one of them.
+func reportedMACs(macs, listed []string) string {
+	isUnseen := func(mac string) bool {
+		return !slices.ContainsFunc(macs, func(seen string) bool { return identity.NormalizeMAC(seen) == identity.NormalizeMAC(mac) })
+	}
+	if !slices.ContainsFunc(listed, isUnseen) {
+		return strings.Join(macs, ", ")
+	}
+	return reported(strings.Join(macs, ", "), strings.Join(listed, ", "))
 }
 
 func printHardware(w io.Writer, t web.Table, source string) error {
