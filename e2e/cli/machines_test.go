@@ -116,10 +116,11 @@ func TestI11AnInstalledMachineThatIsSilentIsLeftAloneUnderEveryName(t *testing.T
 			}
 			cluster, node, was := rename(t, f)
 			shows(t, planned(t, f, cluster), install.ActionHold, map[string]string{node: was})
+			remedy := "provision config apply --cluster " + cluster + " --node " + node // it still runs at its old address, so it needs no wipe
 			for range 2 {
 				r, last := provisionCluster(t, f, cluster)
-				if e := last[node]; r.status != exitRefused || e.State != "Held" || e.Cause != "already configured" || !strings.Contains(e.Hint, "--reinstall") {
-					t.Errorf("status %d, last event %+v; want it held", r.status, e)
+				if e := last[node]; r.status != exitRefused || e.State != "Held" || e.Cause != "already configured" || !strings.Contains(e.Hint, remedy) {
+					t.Errorf("status %d, last event %+v; want it held, with the advice %s", r.status, e, remedy)
 				}
 			}
 			if diff := cmp.Diff([]int{1}, powerOns(f)); diff != "" {
