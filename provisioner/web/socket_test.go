@@ -6,13 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -178,15 +179,16 @@ func TestOfManyDaemonsThatFindAStaleSocketOneGetsIt(t *testing.T) {
 	}
 }
 
-// leaveStale leaves a socket on which nobody answers.
+// leaveStale leaves a socket on which nobody answers. It never listens: a process that another test
+// is starting holds a copy of each descriptor until its exec, and would keep a listener open.
 func leaveStale(t *testing.T, path string) {
 	t.Helper()
-	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
+	descriptor, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	listener.SetUnlinkOnClose(false)
-	if err := listener.Close(); err != nil {
+	bindErr := unix.Bind(descriptor, &unix.SockaddrUnix{Name: path})
+	if err := errors.Join(bindErr, unix.Close(descriptor)); err != nil {
 		t.Fatal(err)
 	}
 }
