@@ -193,6 +193,11 @@ func newFreezer(t *testing.T, port int) (*freezer, int) {
 				return
 			}
 			t.Cleanup(func() { _ = conn.Close() })
+			select {
+			case <-f.frozen:
+				continue // the server's Stop would wait two minutes for this connection's handshake
+			default:
+			}
 			behind, err := new(net.Dialer).DialContext(context.WithoutCancel(t.Context()), "tcp", fmt.Sprintf("127.0.0.1:%d", port))
 			if err != nil {
 				_ = conn.Close()
