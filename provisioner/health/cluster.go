@@ -31,7 +31,6 @@ type member struct {
 	inventory.Node
 	role   string // controlplane, worker, or "" without a machine config
 	config machineconfig.Config
-	drift  machineconfig.Drift // of the last comparison
 	// missing says which patch this host lacks, or which value the node lacks. The node has no config then, and is not compared.
 	missing error
 	// machine is nil until the cluster was observed.

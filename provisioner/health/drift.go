@@ -46,19 +46,22 @@ func (r *Cluster) Diff(ctx context.Context, progress func()) ([]ConfigDiff, erro
 	}
 	var diffs []ConfigDiff
 	var differ machineconfig.Differ
-	for i, d := range r.diffs(ctx, progress) {
+	compared, drifts := r.diffs(ctx, progress)
+	for i, d := range compared {
 		if d != nil {
-			d.Changes = differ.Changes(r.nodes[i].drift)
+			d.Changes = differ.Changes(drifts[i])
 			diffs = append(diffs, *d)
 		}
 	}
 	return diffs, ctx.Err()
 }
 
-// diffs has a result for each observed node. It is nil for a node without a config.
-func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
+// diffs has a result and its drift for each observed node. The result is nil for a node without a config.
+// Each comparison may read all nodes, so none writes to one.
+func (r *Cluster) diffs(ctx context.Context, progress func()) ([]*ConfigDiff, []machineconfig.Drift) {
 	const parallel = 16
 	diffs := make([]*ConfigDiff, len(r.nodes))
+	drifts := make([]machineconfig.Drift, len(r.nodes))
 	var group errgroup.Group
 	group.SetLimit(parallel)
 	for i, n := range r.nodes {
@@ -68,7 +71,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 		group.Go(func() error {
 			defer progress()
 			found, err := r.drift(ctx, n)
-			r.nodes[i].drift = found.Drift
+			drifts[i] = found.Drift
 			d := &ConfigDiff{Node: n.Name, Keys: append([]machineconfig.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
 			d.Pending, d.Hint = r.pendingOf(n, found), r.secretsHint(n, found)
 			if diffs[i] = d; err != nil {
@@ -78,7 +81,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) []*ConfigDiff {
 		})
 	}
 	_ = group.Wait() // the functions return no error
-	return diffs
+	return diffs, drifts
 }
 
 func (r *Cluster) drift(ctx context.Context, n member) (drift.Node, error) {

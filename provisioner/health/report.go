@@ -125,7 +125,8 @@ func (r *Cluster) Inspect(ctx context.Context) []Node {
 		r.unmanaged = r.findUnmanaged(ctx)
 	}
 	results := make([]Node, 0, len(r.nodes))
-	diffs, kubernetes := r.diffs(ctx, func() {}), r.kubernetesVersions(ctx)
+	diffs, _ := r.diffs(ctx, func() {})
+	kubernetes := r.kubernetesVersions(ctx)
 	for i, n := range r.nodes {
 		h := Node{Config: diffs[i], Node: n.Name, Host: n.address(), WantedVersion: n.TalosVersion, WantedSchematic: n.SchematicID}
 		seen := r.seen.Nodes[i]
