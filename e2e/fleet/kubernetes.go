@@ -223,7 +223,7 @@ func (k *kubernetes) tell(ctx context.Context, n talosnode.NodeReport) error {
 	}
 	uuid := ""
 	for _, m := range k.fleet.machines {
-		if m.Cluster == k.cluster && m.Name == n.Name {
+		if m.Name == n.Name { // it may have moved to this cluster
 			uuid = m.Hardware.UUID
 		}
 	}

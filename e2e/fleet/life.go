@@ -95,6 +95,9 @@ func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bo
 	if m.post.pass(ctx, m.fleet.config.Delays.POST.Draw(delays)) != nil {
 		return false
 	}
+	if m.broken.pass(ctx, 0) != nil {
+		return false
+	}
 	m.progress.Store(int32(redfishtest.InFirmware))
 	silent := m.silent(nth)
 	if !silent {

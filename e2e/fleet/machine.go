@@ -115,6 +115,8 @@ type Machine struct {
 	progress                          atomic.Int32 // a redfishtest.Progress
 	installers                        atomic.Int32
 	beforeAnswer                      atomic.Pointer[func(talosnode.ApplyRequest)]
+	// broken is closed from a Breakdown until the board is swapped.
+	broken gate
 	// kubernetes is that of its cluster, and apiServerConfig the config with which its API server has last started.
 	kubernetes      atomic.Pointer[kubernetes]
 	apiServerConfig atomic.Pointer[config.Provider]

@@ -70,6 +70,7 @@ func (m *Machine) renewBoard() {
 		m.renewMAC(card)
 	}
 	m.certificate = nil
+	m.broken.resume()
 }
 
 func (m *Machine) renewMAC(card int) {

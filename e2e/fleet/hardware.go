@@ -1,0 +1,109 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/talos-provision/provision/bmc/redfishtest"
+)
+
+// HardwareEvent is something that happens to a server in its rack.
+type HardwareEvent struct {
+	// Name selects it, and Summary describes it for help texts.
+	Name, Summary string
+
+	apply func(context.Context, *Machine) error
+}
+
+// The names of the hardware events.
+const (
+	PowerLoss   = "power-loss"
+	PowerReturn = "power-return"
+	Breakdown   = "breakdown"
+	BMCSilence  = "bmc-silence"
+	BMCRecovery = "bmc-recovery"
+	DiskSwap    = "disk-swap"
+	NICSwap     = "nic-swap"
+	BoardSwap   = "board-swap"
+	ServerSwap  = "server-swap"
+)
+
+// HardwareEvents lists what Undergo accepts.
+func HardwareEvents() []HardwareEvent {
+	return []HardwareEvent{
+		{PowerLoss, "the server loses its power and stays off, while its BMC responds", losePower},
+		{PowerReturn, "the server starts, as it does if its BIOS restores the power", regainPower},
+		{Breakdown, "the server goes off, and hangs in POST until its board or all of it is swapped", breakDown},
+		{BMCSilence, "the BMC closes every connection without a response", silenceBMC},
+		{BMCRecovery, "the BMC responds again", recoverBMC},
+		{DiskSwap, "the server is off, and has an empty system disk with another serial", swapSystemDisk},
+		{NICSwap, "the server is off, and its first NIC has another MAC", swapNIC},
+		{BoardSwap, "the server is off, and has another board serial, UUID and MACs", swapBoard},
+		{ServerSwap, "a new server with empty disks is off, and has the old BMC address", swapServer},
+	}
+}
+
+// Undergo lets the hardware event with a name happen to the machine. Calls for one machine must not overlap.
+func (m *Machine) Undergo(ctx context.Context, event string) error {
+	events := HardwareEvents()
+
+	i := slices.IndexFunc(events, func(e HardwareEvent) bool { return e.Name == event })
+	if i < 0 {
+		return fmt.Errorf("there is no hardware event %q", event)
+	}
+
+	return events[i].apply(ctx, m)
+}
+
+// losePower bypasses the BMC, so that the ledger does not blame a controller.
+func losePower(_ context.Context, m *Machine) error {
+	m.unplug()
+
+	return nil
+}
+
+func regainPower(_ context.Context, m *Machine) error {
+	m.power(redfishtest.SelfTest, func(life context.Context) { m.live(life, redfishtest.Boot{}) })
+
+	return nil
+}
+
+func breakDown(_ context.Context, m *Machine) error {
+	m.broken.pause()
+	m.unplug()
+
+	return nil
+}
+
+func silenceBMC(_ context.Context, m *Machine) error {
+	m.bmc.Inject(redfishtest.Fault{Action: redfishtest.CloseConnection()})
+
+	return nil
+}
+
+func recoverBMC(_ context.Context, m *Machine) error {
+	m.bmc.ClearFaults()
+	m.misbehaveBMC() // those of Config.Faults stay
+
+	return nil
+}
+
+func swapSystemDisk(_ context.Context, m *Machine) error {
+	disk := m.Device(cmp.Or(m.Disk.State().Device, m.devices()[0].Path))
+
+	m.repairs++
+	disk.Serial = fmt.Sprintf("SWAP%03d%04d", m.repairs, m.index+1)
+	disk.Symlinks = []string{"/dev/disk/by-id/" + disk.Transport + "-" + disk.Serial}
+
+	m.ReplaceDisk(disk.Path, disk)
+
+	return nil
+}
+
+func swapNIC(ctx context.Context, m *Machine) error { return m.ReplaceNIC(ctx, 0) }
+
+func swapBoard(ctx context.Context, m *Machine) error { return m.ReplaceBoard(ctx) }
+
+func swapServer(ctx context.Context, m *Machine) error { return m.ReplaceServer(ctx) }
