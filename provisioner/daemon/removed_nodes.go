@@ -26,6 +26,7 @@ func (mj *manualJobs) releaseRemovedNode(ctx context.Context, cluster, node stri
 		}),
 		mj.rollouts.dropSelectedNode(ctx, cluster, node),
 	)
+	mj.rollouts.queue.retryUpgrades() // one may have waited for this node
 	if err != nil {
 		mj.opts.Log.Warn("an open job still names a removed node", "cluster", cluster, "node", node, "error", err)
 	}
@@ -38,23 +39,27 @@ func (ro *rolloutRunner) dropSelectedNode(ctx context.Context, cluster, node str
 	g := ro.inventory.pinned(ctx)
 	run, errRun := lastRun(ro.opts.Store, cluster)
 	c, err := ro.registry(g).Find(cluster)
-	if err := errors.Join(errRun, err); err != nil || !run.unfinished() || c.Started == nil || c.Started.Run != run.ID {
+	if err := errors.Join(errRun, err); err != nil || !run.unfinished() || c.FindStarted(run.ID) == nil {
 		return err
 	}
 	var request web.UpgradeRequest
-	if err := json.Unmarshal(c.Started.Request, &request); err != nil || request.Nodes == "" {
+	if err := json.Unmarshal(c.FindStarted(run.ID).Request, &request); err != nil || request.Nodes == "" {
 		return err
 	}
 	request.Nodes = withoutNodes(request.Nodes, func(name string) bool { return name == node })
 	if request.Nodes == "" {
 		return ro.endEmptyRollout(ctx, g, cluster)
 	}
-	started := *c.Started
-	if started.Request, err = json.Marshal(request); err != nil {
+	text, err := json.Marshal(request)
+	if err != nil {
 		return err
 	}
-	_, err = ro.registry(g).Update(cluster, func(c *record.Cluster) { c.Started = &started })
-	return err
+	_, err = ro.registry(g).Update(cluster, func(c *record.Cluster) {
+		if started := c.FindStarted(run.ID); started != nil {
+			started.Request = text
+		}
+	})
+	return errors.Join(err, ro.queue.narrowRequest(cluster, run.ID, request.Nodes))
 }
 
 func (ro *rolloutRunner) endEmptyRollout(ctx context.Context, g source.Generation, cluster string) error {
@@ -66,6 +71,9 @@ func (ro *rolloutRunner) endEmptyRollout(ctx context.Context, g source.Generatio
 	if err != nil {
 		return err
 	}
-	_, err = u.Abandon(ctx)
-	return errors.Join(err, ro.queue.dropRequested(cluster), ro.open.storeProgress(cluster))
+	result, err := u.Abandon(ctx)
+	if err == nil {
+		err = ro.closeRollout(cluster, result.Run)
+	}
+	return errors.Join(err, ro.queue.dropRequested(cluster))
 }

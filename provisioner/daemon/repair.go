@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -16,19 +15,17 @@ import (
 // errUnfinished is wrapped by the error about a rollout that the daemon does not continue by itself.
 var errUnfinished = errors.New("is unfinished")
 
-// repairPlan returns the plan of an automatic request, and whether it repairs a node that a config has broken. Such a
-// plan continues the rollout that has failed.
-func (ro *rolloutRunner) repairPlan(ctx context.Context, r web.UpgradeRequest) (upgrade.Plan, bool) {
-	if !r.Config {
-		return upgrade.Plan{}, false
-	}
+// mayCure reports whether an automatic config change can go on although a rollout is unfinished. It either repairs a node that
+// a config has broken, and so continues the rollout that has failed, or preempts one of another kind.
+func (ro *rolloutRunner) mayCure(ctx context.Context, r web.UpgradeRequest) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	op, err := ro.planRollout(ctx, web.UpgradeRequest{Cluster: r.Cluster, Config: true}, "", true)
+	op, err := ro.planRollout(ctx, r, "", true)
 	if err != nil {
-		return upgrade.Plan{}, false
+		return false
 	}
-	return op.plan, op.plan.Repairs()
+	preempts := op.plan.Continues == "" && op.plan.Has(upgrade.ActionUpgrade)
+	return op.plan.Repairs() || preempts
 }
 
 // isCorrected reports whether a commit has withdrawn the change of a failed job while that still waited for its node. A
@@ -39,7 +36,7 @@ func (o *rolloutOp) isCorrected() bool {
 	run, err := lastRun(o.rollouts.opts.Store, o.plan.Cluster)
 	// An exec: patch may print anything, so another config alone proves no correction. The ID of a folder leaves out its patches.
 	reloaded := g.Commit == nil && o.rollouts.inventory.countReloads() != o.reloads
-	edited := g.ID != o.generation || reloaded || o.plan.Withdrawn != "" || slices.ContainsFunc(o.result.Nodes, wasEndedByRevert)
+	edited := g.ID != o.generation.ID || reloaded || o.plan.Withdrawn != "" || slices.ContainsFunc(o.result.Nodes, wasEndedByRevert)
 	if err != nil || !run.Follows || o.request.Config && !edited {
 		return false
 	}
@@ -65,5 +62,5 @@ func (o *rolloutOp) giveUpReplaced(ctx context.Context) error {
 		return err
 	}
 	o.rollouts.events.announce(name, id, lifecycle.Held, "the upgrade "+id+" was given up by "+cmp.Or(o.by, "an operator")+", to recover a node that it has lost", nil)
-	return o.rollouts.open.closeJobs(name, func(j record.OpenJob) bool { return j.IsRollout() && j.Run == id })
+	return o.rollouts.closeRollout(name, id)
 }

@@ -35,7 +35,12 @@ type requestedUpgrade struct {
 	obstacles []web.Obstacle
 	backoff   backoff // the upgrade waits until its end
 	working   bool    // the request of a person is being executed
+	// inherited means that an earlier process has left it unfinished.
+	inherited bool
 }
+
+// waitsOutProblems reports whether the daemon tries again after an error, because no operator has seen it.
+func (r *requestedUpgrade) waitsOutProblems() bool { return r.Automatic || r.inherited }
 
 // rolloutQueue has the rollouts that the daemon has to start or continue, one for each cluster.
 type rolloutQueue struct {
@@ -91,13 +96,13 @@ func (q *rolloutQueue) openRequests() (map[string]*requestedUpgrade, error) {
 		if text == nil {
 			continue
 		}
-		r := &requestedUpgrade{clusterID: c.ID}
+		r := &requestedUpgrade{clusterID: c.ID, inherited: true}
 		var run upgrade.Run
 		_, err := q.opts.Store.UpgradeRun(c.Name, &run)
 		switch err = errors.Join(err, json.Unmarshal(text, r)); {
 		case err != nil:
 			q.opts.Log.Error("an interrupted rollout could not be read and will not be resumed", "cluster", c.Name, "error", err)
-		case run.ID == r.Run && !run.Finished.IsZero():
+		case hasFinished(run, r.Run):
 			failures = errors.Join(failures, q.storeRequest(c.ID, nil))
 		default:
 			r.Request.Cluster, requested[c.Name] = c.Name, r
@@ -169,6 +174,16 @@ func (q *rolloutQueue) saveRun(r *requestedUpgrade, run string) error {
 	return q.saveRequested(r)
 }
 
+// narrowRequest gives the waiting request of a run a selection of fewer nodes.
+func (q *rolloutQueue) narrowRequest(cluster, run, nodes string) error {
+	r := q.copyRequests()[cluster]
+	if r == nil || r.Run != run {
+		return nil
+	}
+	r.Request.Nodes = nodes
+	return q.saveRequested(r)
+}
+
 // isRequested returns false if a person has stopped the upgrade meanwhile.
 func (q *rolloutQueue) isRequested(r *requestedUpgrade) bool {
 	q.mu.Lock()
@@ -194,6 +209,7 @@ func (q *rolloutQueue) renameRequested(g source.Generation) error {
 		if to := names[r.clusterID]; to != "" {
 			moved[to] = &requestedUpgrade{Request: r.Request, By: r.By, Automatic: r.Automatic, Run: r.Run, Confirmed: r.Confirmed, clusterID: r.clusterID}
 			moved[to].Request.Cluster = to
+			moved[to].inherited = r.inherited
 		}
 	}
 	maps.Copy(q.requested, moved)

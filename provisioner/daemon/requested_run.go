@@ -22,7 +22,7 @@ import (
 // continueUpgrade plans a requested upgrade, and executes it if nothing prevents this. After an error, the
 // upgrade has not begun.
 func (rc *reconciler) continueUpgrade(l *leading, r *requestedUpgrade) error {
-	request, err := rc.nextRequestOrRepair(l.ctx, r)
+	request, err := rc.nextRequestOrCure(l.ctx, r)
 	if g := rc.inventory.newestGeneration(); err == nil && !request.Continue && len(nodesIn(g, request.Cluster)) == 0 {
 		rc.events.announce(request.Cluster, "", lifecycle.Pending, "the waiting "+kindOf(r.Request).Noun+" was dropped, because the inventory no longer has the cluster", nil)
 		return rc.queue.dropRequested(request.Cluster)
@@ -47,26 +47,46 @@ func (rc *reconciler) continueUpgrade(l *leading, r *requestedUpgrade) error {
 		}
 	}
 	switch {
-	case !r.Automatic:
-	case request.Downgrade && !rc.rollouts.isRevert(rc.inventory.newestGeneration(), plan): // the target has changed since the comparison
+	case !r.waitsOutProblems():
+	case r.inherited && awaitsCluster(request, plan):
+		return blockedPlan{plan}
+	case r.Automatic && request.Downgrade && !rc.rollouts.isRevert(rc.inventory.newestGeneration(), plan): // the target has changed since the comparison
 		return rc.dropNeedless(request)
 	case cluster.Admit(plan, request.Continue) != nil, !isUrgent(plan) && rc.queue.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan):
 		return blockedPlan{plan}
-	case isNeedlessDefrag(request, plan):
+	case r.Automatic && isNeedlessDefrag(request, plan):
 		return rc.dropNeedless(request)
 	}
 	return rc.runRequested(ctx, l, r, op, cancel)
 }
 
-// nextRequestOrRepair lets an automatic repair of a node pass the unfinished rollout that has broken it.
-func (rc *reconciler) nextRequestOrRepair(ctx context.Context, r *requestedUpgrade) (web.UpgradeRequest, error) {
+// nextRequestOrCure lets an automatic config change pass the unfinished rollout that it may cure (I24).
+func (rc *reconciler) nextRequestOrCure(ctx context.Context, r *requestedUpgrade) (web.UpgradeRequest, error) {
 	request, err := rc.nextRequest(r)
-	if r.Automatic && errors.Is(err, errUnfinished) {
-		if _, repairs := rc.rollouts.repairPlan(ctx, request); repairs {
-			return request, nil
-		}
+	if !r.Automatic || !errors.Is(err, errUnfinished) {
+		return request, err
 	}
-	return request, err
+	cure := web.UpgradeRequest{Cluster: request.Cluster, Config: true}
+	if !rc.settings.get().allows(cure) || !rc.rollouts.mayCure(ctx, cure) {
+		return request, err
+	}
+	if request.Config {
+		return request, nil
+	}
+
+	// The comparison has chosen the stopped upgrade, because versions come before configs.
+	rc.queue.mu.Lock()
+	defer rc.queue.mu.Unlock()
+	r.Request = cure
+	return cure, nil
+}
+
+// awaitsCluster reports whether a rollout that was interrupted would only fail its node, as while the cluster starts after a power
+// cut. A rollout that uses the BMCs may be what brings the Kubernetes API back.
+func awaitsCluster(r web.UpgradeRequest, plan upgrade.Plan) bool {
+	usesBMC := r.BMCRescue || r.Method == cluster.MethodPXE
+	isDown := slices.ContainsFunc(plan.Blocked(), func(f upgrade.Finding) bool { return f.Code == upgrade.CodeKubernetesAPI })
+	return isDown && !usesBMC
 }
 
 // planRequested plans the next rollout of a request.
@@ -161,8 +181,11 @@ func (rc *reconciler) settleRequested(l *leading, r *requestedUpgrade, result up
 	case errors.Is(err, upgrade.ErrClosed):
 		rc.queue.retryUpgrades() // the next plan says when the maintenance window opens
 		return
-	case err != nil && r.Automatic && !errors.Is(err, upgrade.ErrFailed) && !errors.Is(err, upgrade.ErrHeld) && !errors.Is(err, upgrade.ErrWithdrawn):
+	case mayPass(err) && r.Automatic:
 		rc.queue.retryLater(r, cmp.Or(rc.suspender.refuseSuspended(r.Request.Cluster), err))
+		return
+	case mayPass(err) && r.inherited:
+		rc.queue.retryLater(r, err)
 		return
 	}
 	// The upgrade is complete, or a person must look at the failure.
@@ -173,6 +196,11 @@ func (rc *reconciler) settleRequested(l *leading, r *requestedUpgrade, result up
 	if err := rc.queue.dropRequested(name); err != nil {
 		rc.opts.Log.Error("the end of a rollout could not be stored, so the daemon may start it again", "cluster", name, "error", err)
 	}
+}
+
+// mayPass reports whether a rollout has stopped for a problem that may end without an operator.
+func mayPass(err error) bool {
+	return err != nil && !errors.Is(err, upgrade.ErrFailed) && !errors.Is(err, upgrade.ErrHeld) && !errors.Is(err, upgrade.ErrWithdrawn)
 }
 
 // announceEnd tells how an upgrade ended that no person watches. The next comparison says what is left.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/util/wording"
@@ -25,13 +26,49 @@ func (o *rolloutOp) noteStart() error {
 		return err
 	}
 	commits := o.rollouts.comparisons.findCause(o.plan.Cluster, g)
+	last, err := lastRun(o.rollouts.opts.Store, o.plan.Cluster)
+	if err != nil {
+		return err
+	}
+	preempted := last.findPreemptedBy(described.past.ID)
 	_, err = o.rollouts.registry(g).Update(o.plan.Cluster, func(c *record.Cluster) {
-		c.Started = &record.StartedRollout{Run: described.past.ID, Request: request, Automatic: o.automatic, Commits: commits}
+		o.earlier = c.FindStarted(described.past.ID)
+		started := &record.StartedRollout{Run: described.past.ID, Request: request, Automatic: o.automatic, Commits: commits}
+		if stopped := c.FindStarted(preempted); stopped != nil {
+			started.Preempted = new(*stopped)
+			started.Preempted.Preempted = nil
+		}
+		c.Started = started
 		if c.Revert != nil && o.plan.Software == upgrade.SoftwareTalos && c.Revert.Version == o.plan.Target.String() {
 			c.Revert = nil // the version is wanted again
 		}
 	})
 	return err
+}
+
+// forgetRefusedFlags puts the earlier request back after a continuation that was refused before it did anything, so that
+// `provision resume` does not repeat a flag that may be the reason. The newer selection stays (I16).
+func (o *rolloutOp) forgetRefusedFlags(c *record.Cluster) {
+	var request web.UpgradeRequest
+	started := c.FindStarted(o.upgrade.RunID())
+	if started == nil || o.earlier == nil || json.Unmarshal(o.earlier.Request, &request) != nil {
+		return
+	}
+	request.Nodes = o.request.Nodes
+	request.Selector = o.request.Selector
+	request.Exclude = o.request.Exclude
+	text, err := json.Marshal(request)
+	if err != nil {
+		return
+	}
+
+	started.Request = text
+	for i, j := range c.Open {
+		if j.Run == started.Run && j.IsRollout() {
+			c.Open[i].Request = text
+			c.Open[i].Command = commandline.OfRollout(rollout.Of(o.plan.Software), request)
+		}
+	}
 }
 
 // PlanResume implements web.Resumer.
@@ -141,9 +178,10 @@ func planOrder(plan *web.Resumption, cluster string, j record.OpenJob, c record.
 func (d *Daemon) planContinuation(plan *web.Resumption, g source.Generation, c record.Cluster, run storedRun) error {
 	cluster := run.Cluster
 	var request web.UpgradeRequest
-	isStored := c.Started != nil && c.Started.Run == run.ID
+	started := c.FindStarted(run.ID)
+	isStored := started != nil
 	if isStored {
-		if err := json.Unmarshal(c.Started.Request, &request); err != nil {
+		if err := json.Unmarshal(started.Request, &request); err != nil {
 			return err
 		}
 	}
@@ -203,7 +241,7 @@ func (ro *rolloutRunner) wasApproved(plan upgrade.Plan) bool {
 	if err != nil || !run.incomplete() || run.Approved == nil || run.Software != plan.Software || run.Target != plan.Target {
 		return false
 	}
-	if c, err := ro.registry(ro.inventory.newestGeneration()).Find(plan.Cluster); err != nil || c.Started == nil || c.Started.Run != run.ID {
+	if c, err := ro.registry(ro.inventory.newestGeneration()).Find(plan.Cluster); err != nil || c.FindStarted(run.ID) == nil {
 		return false
 	}
 	return !slices.ContainsFunc(plan.Approval().Machines, func(m approval.Machine) bool {

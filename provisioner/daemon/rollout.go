@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/config/rotation"
@@ -42,8 +43,10 @@ type rolloutOp struct {
 	by       string
 	upgrade  wholeUpgrade
 	request  web.UpgradeRequest
-	// generation is the ID of the inventory that it is planned with.
-	generation string
+	// generation is the inventory that it is planned with.
+	generation source.Generation
+	// earlier is the request that had begun or continued its run before, or nil.
+	earlier *record.StartedRollout
 	// reloads is the count of the daemon at that time.
 	reloads   int
 	automatic bool
@@ -70,7 +73,7 @@ func (ro *rolloutRunner) newRollout(ctx context.Context, r web.UpgradeRequest, b
 		u.Follow(ro.inventory.newestGeneration, automatic)
 	}
 	r.Digest = ""
-	return &rolloutOp{rollouts: ro, by: by, upgrade: u, request: r, generation: g.ID, reloads: ro.inventory.countReloads(), automatic: automatic}, nil
+	return &rolloutOp{rollouts: ro, by: by, upgrade: u, request: r, generation: g, reloads: ro.inventory.countReloads(), automatic: automatic}, nil
 }
 
 // Plan implements operation.
@@ -111,15 +114,32 @@ func (o *rolloutOp) Run(ctx context.Context) error {
 	if err == nil {
 		o.result, err = o.upgrade.Run(ctx, o.plan)
 	}
+	before := o.stored
 	if stored, errRead := readRollout(o.rollouts.opts.Store, o.plan.Cluster, o.upgrade.RunID()); errRead != nil {
 		o.rollouts.opts.Log.Warn("the history may miscount the nodes of a rollout", "cluster", o.plan.Cluster, "error", errRead)
 	} else {
 		o.stored = stored
 	}
+	if o.request.Continue && errors.Is(err, upgrade.ErrParked) && reflect.DeepEqual(before.records, o.stored.records) {
+		o.updateRecord(o.forgetRefusedFlags)
+	}
 	if errors.Is(err, upgrade.ErrFailed) && !o.isCorrected() {
+		o.noteFailedConfigs()
 		o.rollouts.suspender.suspendForFailure(o.describePlan(), o.result.Nodes)
 	}
 	return err
+}
+
+// updateRecord changes the record of the cluster after the rollout. That has its own result, so a failure is only logged.
+func (o *rolloutOp) updateRecord(change func(*record.Cluster)) {
+	g := o.rollouts.inventory.newestGeneration()
+	defer g.Pin()()
+	if len(nodesIn(g, o.plan.Cluster)) == 0 {
+		return
+	}
+	if _, err := o.rollouts.registry(g).Update(o.plan.Cluster, change); err != nil {
+		o.rollouts.opts.Log.Warn("the end of a rollout is not fully stored", "cluster", o.plan.Cluster, "error", err)
+	}
 }
 
 // recordStop implements resumable.

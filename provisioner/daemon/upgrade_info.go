@@ -67,6 +67,9 @@ func (ro *rolloutRunner) listUpgrades() ([]web.UpgradeInfo, error) {
 		if !listed[cluster] { // it is not in the store until it has touched a node
 			info := web.UpgradeInfo{ID: j.past.ID, Cluster: cluster, Software: j.past.Kind, Target: j.past.Target, Started: j.past.Started, Nodes: []web.UpgradeNode{}}
 			describeRollout(j, &info)
+			if err := describeEndedTurns(j, &info); err != nil {
+				return nil, err
+			}
 			all = append(all, info)
 		}
 	}
@@ -106,6 +109,15 @@ func describeRollout(j typedJob[*rolloutOp], info *web.UpgradeInfo) {
 	for _, f := range j.adapter.result.Findings {
 		info.Findings = append(info.Findings, f.String())
 	}
+}
+
+// describeEndedTurns adds the nodes of a config change that has given its place in the store back to a stopped rollout.
+func describeEndedTurns(j typedJob[*rolloutOp], info *web.UpgradeInfo) error {
+	if j.active() || j.adapter.stored.run.Finished.IsZero() || len(j.adapter.result.Nodes) == 0 {
+		return nil
+	}
+	info.Finished = j.adapter.stored.run.Finished
+	return convert(j.adapter.result.Nodes, &info.Nodes)
 }
 
 // upgradeInfo describes an upgrade that has just begun.

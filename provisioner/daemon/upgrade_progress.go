@@ -22,8 +22,18 @@ type storedRollout struct {
 
 func readRollout(state *store.Store, cluster, id string) (storedRollout, error) {
 	s := storedRollout{records: map[string]upgrade.Record{}}
-	if found, err := state.UpgradeRun(cluster, &s.run); err != nil || !found || s.run.ID != id {
+	if found, err := state.UpgradeRun(cluster, &s.run); err != nil || !found {
 		return storedRollout{}, err
+	}
+	if other := s.run.Other; other != nil && other.Run.ID == id {
+		s.run = other.Run
+		for _, r := range other.Records {
+			s.records[r.Node] = r
+		}
+		return s, nil
+	}
+	if s.run.ID != id {
+		return storedRollout{}, nil
 	}
 	err := state.UpgradeRecords(cluster, func(raw []byte) error {
 		var r upgrade.Record

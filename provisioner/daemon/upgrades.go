@@ -171,7 +171,7 @@ func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.Upgrad
 	} else if err != nil {
 		return web.UpgradeInfo{}, err
 	}
-	if err := d.open.closeJobs(cluster, func(j record.OpenJob) bool { return j.IsRollout() && j.Run == result.Run }); err != nil {
+	if err := d.rollouts.closeRollout(cluster, result.Run); err != nil {
 		return web.UpgradeInfo{}, err
 	}
 	return d.abandoned(ctx, result)

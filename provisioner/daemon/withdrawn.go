@@ -93,6 +93,9 @@ var errCleanup = errors.New("the inventory no longer asks for the last rollout")
 
 // endWithdrawn is the daemon's own cleanup. Like all automatic work, it waits for the end of every suspension (I19).
 func (ro *rolloutRunner) endWithdrawn(ctx context.Context, g source.Generation, name string) error {
+	if err := ro.liftForCure(g, name); err != nil {
+		return err
+	}
 	if ro.suspender.refuseSuspended(name) != nil {
 		return nil //nolint:nilerr // the comparison reports it
 	}
@@ -133,6 +136,9 @@ func (ro *rolloutRunner) cleanUp(ctx context.Context, g source.Generation, name 
 			return done, err
 		}
 	}
+	if done.Ended != "" && run.findPreemptedBy(run.ID) != "" { // that rollout is back, and its nodes are its own
+		return done, nil
+	}
 	result, err := u.Uncordon(ctx, all)
 	for _, n := range result.Nodes {
 		done.Uncordoned = append(done.Uncordoned, n.Node)
@@ -170,7 +176,12 @@ func (ro *rolloutRunner) withdraw(ctx context.Context, g source.Generation, u wi
 		ro.events.announce(run.Cluster, run.ID, lifecycle.Pending, "the "+title+" has ended, because the inventory no longer asks for it", nil)
 	}
 	ro.queue.retryUpgrades()
-	return title, ro.open.storeProgress(run.Cluster)
+	return title, ro.closeRollout(run.Cluster, run.ID)
+}
+
+// closeRollout takes a rollout that has ended out of the open jobs.
+func (ro *rolloutRunner) closeRollout(cluster, id string) error {
+	return ro.open.closeJobs(cluster, func(j record.OpenJob) bool { return j.IsRollout() && j.Run == id })
 }
 
 // noteRevert stores which nodes a withdrawn Talos upgrade has begun with, because the next rollout replaces its records.

@@ -86,3 +86,15 @@ func (s *Store) RecordUpgrade(cluster, node string, record any, e Event) error {
 	}
 	return nil
 }
+
+// SaveUpgradeRecord is RecordUpgrade without an event.
+func (s *Store) SaveUpgradeRecord(cluster, node string, record any) error {
+	err := s.db.update(func(tx writer) error {
+		tx.fence(cluster + "/" + node)
+		return putJSON(tx, bucketUpgradeNodes, nodeKey(cluster, node), record)
+	})
+	if err != nil {
+		return fmt.Errorf("write the upgrade of %s/%s to the state %s: %w", cluster, node, s.path, err)
+	}
+	return nil
+}

@@ -254,6 +254,9 @@ func (e *rollout) resume(ctx context.Context) (repairing bool, err error) {
 			return false, err
 		}
 	}
+	if err := e.endOutdatedTurns(ctx); err != nil {
+		return false, err
+	}
 	return false, e.finishBegun(ctx, func(Record) bool { return true })
 }
 

@@ -25,7 +25,8 @@ func (r *Runner) findRepairs(ctx context.Context, s Survey) {
 			continue
 		}
 		m.relieves = s.Etcd.NoSpace() && m.Running.Role == ControlPlane && m.Drift.RaisesEtcdQuota && !m.InFlight
-		if m.relieves || r.replacesUnconfirmed(ctx, s, *m) || len(differing) == 1 && r.isRequestedRepair(s, *m) {
+		undoesHarm := r.curesPreemptedTurn(s, *m) || r.replacesUnconfirmed(ctx, s, *m)
+		if m.relieves || undoesHarm || len(differing) == 1 && r.isRequestedRepair(s, *m) {
 			m.repair, m.InFlight = true, false
 		}
 	}
@@ -47,7 +48,7 @@ func (r *Runner) replacesUnconfirmed(ctx context.Context, s Survey, m Machine) b
 	switch {
 	case last.Repair && last.State != Upgraded && !m.InFlight, m.correctsManifests():
 		return true
-	case !last.isUnconfirmed(m.Running), last.Config != "" && last.Config == m.Drift.Digest:
+	case r.isPreempted(last), !last.isUnconfirmed(m.Running), last.Config != "" && last.Config == m.Drift.Digest:
 		return false
 	case last.Repair, s.ails(m), m.unconverged(), last.failedAfterUncordon():
 		return true

@@ -281,6 +281,11 @@ func (e *rollout) finishBegun(ctx context.Context, chosen func(Record) bool) err
 
 // conclude ends the run when no task is left. It stores why the remaining nodes were held.
 func (e *rollout) conclude(ctx context.Context, plan Plan) ([]Finding, error) {
+	if e.currentRun().preempted() != nil && plan.Has(ActionHold) { // the record of a held node replaces that of the stopped run
+		if err := e.saveRun(ctx, func(*Run) {}); err != nil {
+			return nil, err
+		}
+	}
 	var found []Finding
 	for _, p := range plan.Nodes {
 		n := &node{r: e.Runner, record: e.recordOf(p.Node)}

@@ -82,9 +82,16 @@ func (r *Runner) unlock(ctx context.Context) {
 func (r *Runner) begin(ctx context.Context) ([]Record, error) {
 	run, found, err := r.o.Store.Run(ctx, r.o.Cluster)
 	unfinished := found && run.Finished.IsZero()
+	var preempted *OtherRun
+	if err == nil && unfinished && r.preempts != nil && r.preempts.Run.ID == run.ID { // it may have gone on since the plan
+		preempted, err = r.preempt(ctx, run)
+	}
 	switch {
 	case err != nil:
 		return nil, err
+	case preempted != nil:
+		r.beginNew(preempted)
+		return nil, nil
 	case unfinished && !r.o.Continue:
 		return nil, fmt.Errorf("cluster %s: %w: run %s to %s stopped (%s); continue it with `%s`", r.o.Cluster, ErrUnfinished, run.ID, run.Software.At(run.Target), run.Stopped, kinds.ResumeCommand(r.o.Cluster))
 	case unfinished && (run.Target != r.o.Target || run.Software != r.o.Software):
@@ -92,11 +99,23 @@ func (r *Runner) begin(ctx context.Context) ([]Record, error) {
 	case !unfinished && r.o.Continue:
 		return nil, fmt.Errorf("cluster %s: %w; start one without --continue", r.o.Cluster, ErrNothingToContinue)
 	case !unfinished:
-		r.run = Run{ID: r.o.RunID, Cluster: r.o.Cluster, Software: r.o.Software, Target: r.o.Target, Follows: r.o.Wanted != nil, Started: time.Now().UTC()}
-		r.run.Excluded, r.run.Approved = r.o.Exclude, r.shown
-		clear(r.latest)
+		r.beginNew(nil)
 		return nil, r.recall(ctx, run)
 	}
+	return r.continueRun(ctx, run)
+}
+
+func (r *Runner) beginNew(preempted *OtherRun) {
+	r.run = Run{
+		ID: r.o.RunID, Cluster: r.o.Cluster, Software: r.o.Software, Target: r.o.Target, Follows: r.o.Wanted != nil, Started: time.Now().UTC(),
+		Excluded: r.o.Exclude, Approved: r.shown, Other: preempted,
+	}
+	r.outdated = nil
+	clear(r.latest)
+}
+
+// continueRun returns the records of an unfinished run, and stores the approval that it continues with.
+func (r *Runner) continueRun(ctx context.Context, run Run) ([]Record, error) {
 	r.run = run
 	records, err := r.loadRecords(ctx, run)
 	if err != nil || r.shown == nil || r.o.Unattended && run.Approved != nil {
@@ -135,7 +154,7 @@ func (r *Runner) end(ctx context.Context, err error) error {
 	default:
 		run.Stopped = err.Error()
 	}
-	return r.o.Store.SaveRun(ctx, run)
+	return r.storeRun(ctx, run)
 }
 
 // currentRun returns the run as it was last stored.
@@ -154,7 +173,7 @@ func (r *Runner) saveRun(ctx context.Context, change func(*Run)) error {
 	run := r.run
 	run.Begun = slices.Clone(run.Begun)
 	change(&run)
-	if err := r.o.Store.SaveRun(context.WithoutCancel(ctx), run); err != nil {
+	if err := r.storeRun(context.WithoutCancel(ctx), run); err != nil {
 		return &lifecycle.StoreError{Err: err}
 	}
 	r.run = run

@@ -27,11 +27,12 @@ type Runner struct {
 	o    Options
 	kind Change // nil until Plan or Run is called
 
-	// These have the calls of o.Talos, o.Kubernetes, o.Store and o.Configs that their released interfaces lack. restorer may be nil.
+	// These have the calls of o.Talos, o.Kubernetes, o.Store and o.Configs that their released interfaces lack. The last two may be nil.
 	talos      rolloutapi.Talos
 	kubernetes rolloutapi.Kubernetes
 	orders     rolloutapi.OrderLog
 	restorer   restorer
+	editor     recordEditor
 
 	// unrecovered has the workloads that turns have left down.
 	unrecovered resultNotes
@@ -46,8 +47,12 @@ type Runner struct {
 
 	// replaced is the ID of the unfinished run that a recovery takes the place of.
 	replaced string
-	// former are the records that recall has read.
+	// preempts is the stopped run that the last result of Plan goes before, or nil.
+	preempts *OtherRun
+	// former are the records of an earlier run that may have left a node to repair.
 	former []Record
+	// outdated are the records of this run whose nodes were reinstalled.
+	outdated []Record
 	// repairsAPI is true if the last result of Plan repairs a node while the Kubernetes API is down or takes no writes. unlocked are the locks
 	// that could not be taken then, and are taken before any other node changes.
 	repairsAPI bool
@@ -81,7 +86,7 @@ func New(o Options) (*Runner, error) {
 	return &Runner{
 		o: o, pulled: map[string]bool{}, roles: map[string]string{}, latest: map[string]Record{}, unavailable: map[string]bool{},
 		talos: rolloutapi.AdaptTalos(o.Talos), kubernetes: rolloutapi.AdaptKubernetes(o.Kubernetes),
-		orders: rolloutapi.AdaptStore(o.Store), restorer: adapt.Or[restorer](o.Configs, nil),
+		orders: rolloutapi.AdaptStore(o.Store), restorer: adapt.Or[restorer](o.Configs, nil), editor: adapt.Or[recordEditor](o.Store, nil),
 	}, nil
 }
 
@@ -121,10 +126,15 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	plan.Findings = append(plan.Findings, r.planProbePod(ctx, plan)...)
 	plan.Findings = append(plan.Findings, r.planDowntime(ctx, plan)...)
 	if kind := run.Software.kind(); other {
-		f := Find(CodeUnfinished, "", "the %s is unfinished (%s)", kinds.Fill(kind.Title, "{cluster}", run.Cluster, "{to}", run.Target.String()), run.ID)
-		plan.Findings = append(plan.Findings, f.in(run.Cluster))
+		plan.Findings = append(plan.Findings, unfinishedFinding(run))
 	} else if kept := namesExcept(run.Excluded, unselected); len(kept) > 0 {
 		plan.Findings = append(plan.Findings, Find(CodeStillExcluded, "", "the unfinished %s excludes %s", kind.Noun, strings.Join(kept, ", ")))
+	}
+	if r.preempts != nil {
+		f := unfinishedFinding(r.preempts.Run)
+		f.Blocks = ScopeNote
+		f.Text += "; this change goes first, and leaves it open"
+		plan.Findings = append(plan.Findings, f)
 	}
 	if !other {
 		plan.Findings = append(plan.Findings, r.findRenamedNodes(run, plan.survey.Machines)...)
@@ -138,8 +148,14 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	return plan, nil
 }
 
+func unfinishedFinding(run Run) Finding {
+	title := kinds.Fill(run.Software.kind().Title, "{cluster}", run.Cluster, "{to}", run.Target.String())
+	return Find(CodeUnfinished, "", "the %s is unfinished (%s)", title, run.ID).in(run.Cluster)
+}
+
 // loadUnfinished returns the cluster's unfinished run, or the zero Run. other is true if it has another kind or target.
 func (r *Runner) loadUnfinished(ctx context.Context) (run Run, other bool, err error) {
+	r.preempts = nil
 	run, found, err := r.o.Store.Run(ctx, r.o.Cluster)
 	if err == nil {
 		err = r.recall(ctx, run)
@@ -149,6 +165,9 @@ func (r *Runner) loadUnfinished(ctx context.Context) (run Run, other bool, err e
 	}
 	if replaces, err := r.replacesRun(ctx, run); replaces || err != nil {
 		r.replaced = run.ID
+		return Run{}, false, err
+	}
+	if r.preempts, err = r.preempt(ctx, run); r.preempts != nil || err != nil {
 		return Run{}, false, err
 	}
 	if other = run.Software != r.o.Software || run.Target != r.o.Target; !other {
@@ -161,6 +180,9 @@ func (r *Runner) loadUnfinished(ctx context.Context) (run Run, other bool, err e
 func (r *Runner) loadRecords(ctx context.Context, run Run) ([]Record, error) {
 	records, err := r.o.Store.Records(ctx, r.o.Cluster, run.ID)
 	if err != nil {
+		return nil, err
+	}
+	if records, r.outdated, err = r.splitReinstalled(ctx, run, records); err != nil {
 		return nil, err
 	}
 	r.settleExclusions(run, records)

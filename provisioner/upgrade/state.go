@@ -234,4 +234,6 @@ type Run struct {
 	Approved *approval.Plan `json:"approved,omitempty"`
 	// Remaining is what was left of the approved plan when the latest nodes began.
 	Remaining *schedule.Remaining `json:"remaining,omitempty"`
+	// Other is the stopped run that this config change has preempted. In that run, it is then the config change that has ended.
+	Other *OtherRun `json:"other,omitempty"`
 }

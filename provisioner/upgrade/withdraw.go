@@ -31,21 +31,29 @@ func (r *Runner) Withdraw(ctx context.Context, id string) (Result, error) {
 		if result.Run != id {
 			return ErrNothingToContinue
 		}
-		for _, n := range result.Nodes {
-			if until := r.busyUntil(ctx, n); time.Now().Before(until) {
-				return fmt.Errorf("%w: %s may be busy with its last order until %s", ErrParked, n.Node, until.UTC().Format(time.RFC3339))
-			}
-			if err := r.requireNoUnbooted(ctx, n); err != nil {
-				return err
-			}
+		if err := r.requireSettled(ctx, r.run, result.Nodes); err != nil {
+			return err
 		}
 		return r.endEarly(ctx, result, func(run *Run) { run.Withdrawn = true })
 	})
 }
 
+// requireSettled returns an error unless another rollout can follow a run that is incomplete.
+func (r *Runner) requireSettled(ctx context.Context, run Run, records []Record) error {
+	for _, n := range records {
+		if until := r.busyUntil(ctx, n); time.Now().Before(until) {
+			return fmt.Errorf("%w: %s may be busy with its last order until %s", ErrParked, n.Node, until.UTC().Format(time.RFC3339))
+		}
+		if err := r.requireNoUnbooted(ctx, run, n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // requireNoUnbooted returns ErrParked if a node in its turn has installed Talos, and has not booted it.
-func (r *Runner) requireNoUnbooted(ctx context.Context, n Record) error {
-	if !n.touched() || r.run.Software != SoftwareTalos || !r.run.Finished.IsZero() {
+func (r *Runner) requireNoUnbooted(ctx context.Context, run Run, n Record) error {
+	if !n.touched() || run.Software != SoftwareTalos || !run.Finished.IsZero() {
 		return nil
 	}
 	notes, err := r.installOrders(ctx)

@@ -87,6 +87,22 @@ type StartedRollout struct {
 	Automatic bool            `json:"automatic,omitempty"`
 	// Commits is the range of git with the one commit or merge that has caused it, or "" if that is unknown.
 	Commits string `json:"commits,omitempty"`
+	// FailedConfigs has the digest of the config that the inventory had for each node on which it has failed, by node name.
+	FailedConfigs map[string]string `json:"failedConfigs,omitempty"`
+	// FailedGeneration is the ID of that inventory.
+	FailedGeneration string `json:"failedGeneration,omitempty"`
+	// Preempted is that of the stopped rollout which this one has gone before, or nil.
+	Preempted *StartedRollout `json:"preempted,omitempty"`
+}
+
+// FindStarted returns the request of a run, or nil.
+func (c *Cluster) FindStarted(run string) *StartedRollout {
+	for s := c.Started; s != nil; s = s.Preempted {
+		if s.Run == run {
+			return s
+		}
+	}
+	return nil
 }
 
 // StartedJob has the request of a run, whose type follows from its kind in the history.

@@ -223,7 +223,7 @@ func (u *Upgrade) plan(ctx context.Context) (upgrade.Plan, error) {
 	if err != nil {
 		return plan, err
 	}
-	if plan.Replaces != "" {
+	if plan.Continues == "" { // it replaces or preempts the unfinished run, if there is one
 		u.runID = u.runner.RunID()
 	}
 	u.addIdentities(&plan)

@@ -201,9 +201,6 @@ func (r *Removal) look(ctx context.Context) (s situation, err error) {
 	if err := r.u.lookAtCluster(ctx, r.options.Kubernetes, &s); err != nil {
 		return s, err
 	}
-	if s.unfinished != "" && r.unblocks(ctx, s.unfinished) {
-		s.unfinished = ""
-	}
 	r.lookAtVIPs(ctx, &s)
 	s.next, s.disks = r.lookAtNextBoot(ctx, s), r.lookAtDataDisks(ctx, s.Machine)
 	if r.WipeDataDisks == "" {
@@ -242,6 +239,13 @@ func (u *Upgrade) lookAtCluster(ctx context.Context, api upgrade.Kubernetes, sit
 	if err != nil {
 		return err
 	}
+	var turns []upgrade.Record
+	isUnfinished := found && run.Finished.IsZero()
+	if isUnfinished {
+		if turns, err = (runStore{u}).Records(ctx, u.Request.Cluster, run.ID); err != nil {
+			return err
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, 3*u.Config.CallTimeout)
 	defer cancel()
 	objects, silent := api.Nodes(ctx)
@@ -251,24 +255,28 @@ func (u *Upgrade) lookAtCluster(ctx context.Context, api upgrade.Kubernetes, sit
 		return err
 	})
 	for _, s := range situations {
-		if found && run.Finished.IsZero() {
-			s.unfinished = run.ID
-		}
 		if s.object, s.kubernetesErr = s.objectIn(objects), silent; s.object != nil {
 			s.kubernetesErr = checkDrains()
 			s.budgets, s.unevictable = budgets[s.object.Name], unevictable[s.object.Name]
+		}
+		if isUnfinished && s.takesFurtherNodeOut(turns) {
+			s.unfinished = run.ID
 		}
 	}
 	return nil
 }
 
-// unblocks reports whether the node is dead, and an unfinished rollout has no other in its turn. The rollout could never
-// go on with the node.
-func (r *Removal) unblocks(ctx context.Context, run string) bool {
-	records, err := runStore{r.u}.Records(ctx, r.node.Cluster, run)
-	return r.Dead && err == nil && !slices.ContainsFunc(records, func(n upgrade.Record) bool {
-		return n.Node != r.node.Name && !slices.Contains([]upgrade.State{upgrade.Pending, upgrade.Upgraded, upgrade.Held}, n.State)
-	})
+// takesFurtherNodeOut reports whether a job on the node must wait for a stopped rollout. It need not if the node is down, or is the
+// only one in its turn, because that rollout may never go on without the job (I24). The preflight guards the quorum in any case.
+func (s situation) takesFurtherNodeOut(turns []upgrade.Record) bool {
+	var inTurn []string
+	for _, n := range turns {
+		if !slices.Contains([]upgrade.State{upgrade.Pending, upgrade.Upgraded, upgrade.Held}, n.State) {
+			inTurn = append(inTurn, n.Node)
+		}
+	}
+	isOnlyOutOfReach := s.System == observation.Silent && !s.begun && s.object != nil && s.object.Ready
+	return (s.alive() || isOnlyOutOfReach) && !slices.Equal(inTurn, []string{s.Node.Name})
 }
 
 // objectIn returns the Node object of the machine, or nil.

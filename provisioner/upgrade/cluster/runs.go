@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/restore"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -92,6 +94,23 @@ func (s runStore) Record(_ context.Context, record upgrade.Record, event store.E
 		event.State = string(upgrade.Pending)
 	}
 	return s.u.State.RecordUpgrade(record.Cluster, record.Node, record, event)
+}
+
+// ReplaceRecords stores records without an event.
+func (s runStore) ReplaceRecords(_ context.Context, records []upgrade.Record) error {
+	for _, r := range records {
+		if err := s.u.State.SaveUpgradeRecord(r.Cluster, r.Node, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// IsReinstalled reports whether the installation that configured a node began after a record was written.
+func (s runStore) IsReinstalled(_ context.Context, r upgrade.Record) (bool, error) {
+	installed, _, err := s.u.State.Node(r.Cluster, r.Node)
+	second, _, _ := strings.Cut(lifecycle.NewRunID(r.Since), "-") // the ID of a job begins with its time
+	return installed.Since.After(r.Since) && installed.ConfiguredBy > second, err
 }
 
 // InstallOrders returns what NoteInstallOrder has stored, by host.

@@ -1,0 +1,118 @@
+package daemon
+
+import (
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// This file has the daemon's part when a config change goes before a stopped rollout of another kind (I24).
+
+// findPreemptedBy returns the ID of the stopped rollout that a run goes before, or "".
+func (r storedRun) findPreemptedBy(id string) string {
+	switch {
+	case !r.unfinished():
+		return ""
+	case r.ID != id:
+		return r.ID
+	case r.Other != nil && r.Other.Run.Finished.IsZero():
+		return r.Other.Run.ID
+	}
+	return ""
+}
+
+// hasFinished reports whether a run is the newest and has ended, or has ended and put the newest back.
+func hasFinished(newest upgrade.Run, id string) bool {
+	if newest.Other != nil && newest.Other.Run.ID == id {
+		newest = newest.Other.Run
+	}
+	return newest.ID == id && !newest.Finished.IsZero()
+}
+
+// digestConfigs returns the digests of the configs that a generation has for some nodes, without those that cannot be rendered.
+func (su *suspender) digestConfigs(g source.Generation, cluster string, selects func(node string) bool) map[string]string {
+	digests := map[string]string{}
+	for _, n := range nodesIn(g, cluster) {
+		if !selects(n.Name) {
+			continue
+		}
+		if target := su.targetOf(g, n, rollout.Of(upgrade.SoftwareConfig), nil); target.Digest != unknownTarget {
+			digests[n.Name] = target.Digest
+		}
+	}
+	return digests
+}
+
+// noteFailedConfigs stores which configs the failed nodes were to have when the rollout began, because the correction may have
+// been pushed while it still waited. The folder of a command says nothing about what a daemon will be given.
+func (o *rolloutOp) noteFailedConfigs() {
+	if o.rollouts.own || o.plan.Software == upgrade.SoftwareConfig {
+		return
+	}
+	hasFailed := func(node string) bool { return o.stored.records[node].State == upgrade.Failed }
+	digests := o.rollouts.suspender.digestConfigs(o.generation, o.plan.Cluster, hasFailed)
+	if len(digests) == 0 {
+		return
+	}
+	o.updateRecord(func(c *record.Cluster) {
+		if started := c.FindStarted(o.upgrade.RunID()); started != nil {
+			started.FailedConfigs = digests
+			started.FailedGeneration = o.generation.ID
+		}
+	})
+}
+
+// liftForCure ends the suspension after a failed rollout once the inventory has another config for a node that has failed (I19).
+// The rollout itself still waits for an operator, and keeps all rollouts but a config change from starting.
+func (ro *rolloutRunner) liftForCure(g source.Generation, cluster string) error {
+	if !ro.settings.get().AutoConfigure {
+		return nil
+	}
+	run, err := lastRun(ro.opts.Store, cluster)
+	if err != nil || !run.unfinished() {
+		return err
+	}
+	c, err := ro.registry(g).Find(cluster)
+	if err != nil || !ro.hasNewConfig(g, cluster, c.FindStarted(run.ID)) {
+		return err
+	}
+
+	found, err := ro.suspender.readSuspensions(g)
+	if err != nil {
+		return err
+	}
+	kind := stopped{kind: rollout.Of(run.Software)}.kindName()
+	for _, s := range found.of(cluster) {
+		isOfRun := s.Cause == store.SuspendedByFailure && s.Kind == kind && !s.Since.Before(run.Started)
+		if !isOfRun || ro.inventory.predates(g, s) {
+			continue
+		}
+		ended, err := ro.suspender.endSuspension(found, s, cluster)
+		if err != nil {
+			return err
+		}
+		if ended {
+			message := "the inventory has another config for the node that has failed, which lifted this suspension: "
+			ro.events.announce(cluster, "", lifecycle.Pending, message+shownSuspension(s, cluster).Text(), ro.suspender.refuseSuspended(cluster))
+			ro.queue.retryUpgrades()
+		}
+	}
+	return nil
+}
+
+// hasNewConfig reports whether a generation has changed the config of a node on which a rollout has failed. started may be nil.
+func (ro *rolloutRunner) hasNewConfig(g source.Generation, cluster string, started *record.StartedRollout) bool {
+	if started == nil || g.Commit != nil && g.ID == started.FailedGeneration { // an exec: patch may print anything
+		return false
+	}
+	hasFailed := func(node string) bool { return started.FailedConfigs[node] != "" }
+	for node, digest := range ro.suspender.digestConfigs(g, cluster, hasFailed) {
+		if digest != started.FailedConfigs[node] {
+			return true
+		}
+	}
+	return false
+}
