@@ -112,8 +112,9 @@ func (r *resumption) run(ctx context.Context) (err error) {
 		err = s.withInventory(ctx, n, r.preview)
 	case r.cleansUp():
 		n.duty, n.inUse = daemon.Works, exitRefused
-		fallthrough
+		err = s.withInventory(ctx, n, r.liftAndCleanUp)
 	default:
+		r.lookForCordons(ctx)
 		err = s.withInventory(ctx, n, r.liftAndCleanUp)
 	}
 	return r.printLifted(err)
@@ -146,6 +147,21 @@ func (r *resumption) read(ctx context.Context, d client) error {
 // cleansUp is false while a removal or a restore is unfinished, whose nodes stay cordoned.
 func (r *resumption) cleansUp() bool {
 	return (r.plan.Withdrawn || r.before.Has(web.BlockerCordoned) && !r.plan.Continues) && !r.before.Has(web.BlockerRemoval, web.BlockerRestore)
+}
+
+// lookForCordons asks the Nodes, because the state only knows the cordons of the newest rollout. It is only a precaution, so a
+// cluster that cannot be asked does not keep its suspensions.
+func (r *resumption) lookForCordons(ctx context.Context) {
+	isInJob := r.plan.Continues || r.before.Running != "" || r.before.Has(web.BlockerRemoval, web.BlockerRestore)
+	if isInJob {
+		return
+	}
+	err := r.s.withDaemon(ctx, r.needToAbandon(), r.cleanUp)
+	refusal, isRefusal := errors.AsType[*statusError](err)
+	lacksAccess := isRefusal && refusal.status == exitUsage // as in an inventory without a talosconfig
+	if err != nil && !lacksAccess && ctx.Err() == nil {
+		say(r.s.errOut, "warning: the Nodes were not checked for cordons: %v\n", err)
+	}
 }
 
 func (r *resumption) lift(ctx context.Context, d client) (err error) {
@@ -268,9 +284,18 @@ func (r *resumption) continueRollout(ctx context.Context, d client) error {
 			say(r.s.errOut, "%s\n  -> %s\n", b.Message, b.Hint)
 		}
 	}
-	request := amendRequest(*r.plan.Rollout, r.changes)
-	job := &resumeJob{rolloutJob: &rolloutJob{s: r.s, d: d, request: request, flags: r.flags, awaitsWindow: !d.own()}, r: r}
-	return r.s.runJob(ctx, d, job)
+	run := func() error {
+		request := amendRequest(*r.plan.Rollout, r.changes)
+		job := &resumeJob{rolloutJob: &rolloutJob{s: r.s, d: d, request: request, flags: r.flags, awaitsWindow: !d.own()}, r: r}
+		return r.s.runJob(ctx, d, job)
+	}
+	if err := run(); !errors.Is(err, errDaemonGoesFirst) {
+		return err
+	}
+	if err := r.awaitDaemonsJobs(ctx, d); err != nil {
+		return err
+	}
+	return run()
 }
 
 // resumeJob is a rolloutJob that lifts the suspensions when it starts.
@@ -305,10 +330,16 @@ func (j *resumeJob) confirm(ctx context.Context) error {
 
 // start lifts them first, because the rollout may fail at once and suspend the cluster anew.
 func (j *resumeJob) start(ctx context.Context) (work, error) {
+	if len(j.r.lifted) > 0 { // a suspension that has begun since is not this command's to lift (I19)
+		return j.startUnlessSuspended(ctx)
+	}
 	if err := j.r.lift(ctx, j.d); err != nil {
 		return work{}, err
 	}
-	return j.rolloutJob.start(ctx)
+	if j.d.own() || len(j.r.lifted) == 0 {
+		return j.rolloutJob.start(ctx)
+	}
+	return j.startAfterDaemon(ctx)
 }
 
 func (j *resumeJob) report() error {
