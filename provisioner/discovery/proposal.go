@@ -308,6 +308,7 @@ func (d *decider) fields(p *Proposal) {
 	default:
 		p.noteOtherNICs(macs)
 	}
+	p.noteMissingNICs()
 	if !facts.HasHardware() {
 		p.Notes = append(p.Notes, "it reports no serial, UUID or MAC, so every run will hold this node: "+bmcaddr.RemedyWithoutIdentity(p.Address))
 	}

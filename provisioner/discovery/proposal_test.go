@@ -209,3 +209,20 @@ func TestUUIDsThatTellMachinesApartAreShownAsReported(t *testing.T) {
 		t.Errorf("got %+v, want the values %v", report.Chassis, want)
 	}
 }
+
+func TestANICThatTheMachineDoesNotReportIsNamed(t *testing.T) {
+	t.Parallel()
+	const gone = "b8:59:9f:11:22:01"
+	for keys, named := range map[string]bool{
+		`bond: {members: ["` + gone + `"], mode: active-backup}`: true,
+		"interface: " + gone: true,
+		"interface: " + gone + "\nmacs: [" + gone + ", " + facts(1).MACs[0] + "]":  false,
+		`bond: {members: [eno1, "` + facts(1).MACs[0] + `"], mode: active-backup}`: false,
+	} {
+		file := "bmc: {address: 10.0.0.1, username: jo, passwordEnv: PASSWORD}\n" + keys + "\n"
+		report, _ := propose(t, map[string]string{"prod/node-01.yaml": file}, saw("10.0.0.1", facts(1)))
+		if notes := report.Proposals[0].Notes; (len(notes) > 0) != named || named && !strings.Contains(notes[0], gone) {
+			t.Errorf("%s: notes %q", keys, notes)
+		}
+	}
+}

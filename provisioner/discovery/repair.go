@@ -61,6 +61,28 @@ func (p *Proposal) noteOtherNICs(reported []string) {
 	}
 }
 
+// noteMissingNICs names each NIC that the node uses by a MAC which neither its machine nor its macs have. It replaces none,
+// because many BMCs do not list add-in cards.
+func (p *Proposal) noteMissingNICs() {
+	reported := p.Identity.Facts.MACs
+	if p.Node == nil || len(reported) == 0 {
+		return
+	}
+
+	known := slices.Concat(reported, p.Node.MACs)
+	note := func(key string, nics ...string) {
+		for _, nic := range nics {
+			mac := identity.NormalizeMAC(strings.TrimPrefix(nic, "enx"))
+			if mac != "" && len(lacking([]string{mac}, known)) > 0 {
+				const text = "%s has %s, but the machine reports %s; if that NIC was replaced, name the new one there, and otherwise add it to macs"
+				p.Notes = append(p.Notes, fmt.Sprintf(text, key, nic, strings.Join(reported, ", ")))
+			}
+		}
+	}
+	note("interface", p.Node.Interface)
+	note("bond.members", p.Node.Bond.Members...)
+}
+
 // followNICs gives each MAC that is gone the place of a new one. A BMC lists the ports of identical parts in the same order.
 func (d *decider) followNICs(p *Proposal, reported []string) {
 	n := p.Node
