@@ -9,6 +9,7 @@ var rules = []rule{
 	// understand them. Other pages execute them.
 	{page: "docs/reference/cli/*", match: re(`.*`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationParses"},
 
+	{page: "docs/nodes.md#move-a-node-to-another-cluster", match: re(`.*`), way: elsewhere, by: "TestAWorkerWhoseFileHasMovedLeavesItsOldClusterAndJoinsTheNewOne"},
 	{page: "docs/nodes.md", match: re(`.*`), way: elsewhere, by: "TestEveryProcedureForNodesEndsHealthyAndKeepsTheDataDisks"},
 	{page: "docs/operations.md#move-to-another-host", match: re(`.*`), way: elsewhere, by: "TestEveryProcedureForNodesEndsHealthyAndKeepsTheDataDisks"},
 	{page: "docs/managed-from-git.md", match: re(`.*`), way: elsewhere, by: "TestTheManualLeadsFromAnEmptyFolderToAClusterManagedFromGit"},

@@ -62,6 +62,9 @@ type Cluster struct {
 	admin    clients.Talos
 	observer *observation.Observer
 	pending  pending.Book
+	accesses *host.Accesses
+	// uninstalled are no members, although the inventory wants them installed and has all that they need.
+	uninstalled []member
 	// checkedBy is the control plane that was last asked for Talos' health check.
 	checkedBy string
 	// peers is the whole inventory, and omitted are the cluster's nodes that it was not opened with.
@@ -96,6 +99,10 @@ func (r *Cluster) observe(ctx context.Context) error {
 	observed, err := r.observer.Observe(ctx, targets...)
 	for i, m := range observed {
 		r.nodes[i].machine = m
+		// The file of a node that was just removed is expected to stay until somebody deletes it.
+		if m.Node.Install && !m.Member() && !m.Unfinished && !observation.Removed(r.observer.Known, m.Node) {
+			r.uninstalled = append(r.uninstalled, r.nodes[i])
+		}
 	}
 	r.nodes = slices.DeleteFunc(r.nodes, func(n member) bool { return n.machine != nil && !n.machine.Member() })
 	r.connection = sync.OnceValue(func() *connection { return r.connect(ctx) })
@@ -117,11 +124,10 @@ func Open(name string, nodes []inventory.Node, source machineconfig.Source) (*Cl
 
 // OpenWith is Open with credentials that replace the inventory's, unless they are nil.
 func OpenWith(name string, nodes []inventory.Node, source machineconfig.Source, access *talos.Access) (*Cluster, error) {
-	running := &Cluster{Name: name}
-	accesses := host.NewAccesses(source)
+	running := &Cluster{Name: name, accesses: host.NewAccesses(source)}
 	configs, err := running.readConfigs(nodes, source)
 	for i := 0; i < len(nodes) && access == nil && err == nil; i++ {
-		access, err = accesses.Of(nodes[i])
+		access, err = running.accesses.Of(nodes[i])
 	}
 	if err != nil {
 		return nil, err

@@ -70,6 +70,7 @@ func (r *Cluster) findUnmanaged(ctx context.Context) []UnmanagedMember {
 	}
 	s := unmanaged.Survey{
 		Cluster: r.Name, Files: r.peers, Known: r.observer.Known, Objects: slices.Collect(maps.Values(r.objects())), Etcd: r.seen.Etcd, Probe: r.observer.Probe,
+		Accepts: r.accepts,
 	}
 	for _, n := range r.nodes {
 		if n.machine != nil {
@@ -77,4 +78,10 @@ func (r *Cluster) findUnmanaged(ctx context.Context) []UnmanagedMember {
 		}
 	}
 	return unmanaged.Describe(unmanaged.Find(ctx, s))
+}
+
+// accepts implements unmanaged.Survey.Accepts.
+func (r *Cluster) accepts(ctx context.Context, n inventory.Node, host string) bool {
+	access, _ := r.accesses.Of(n) // the commands of that cluster report the error
+	return access != nil && talos.Admin{Access: access}.Inspect(ctx, host).Reached
 }

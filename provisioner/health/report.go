@@ -145,6 +145,11 @@ func (r *Cluster) Inspect(ctx context.Context) []Node {
 		}
 		results = append(results, h)
 	}
+	for _, n := range r.uninstalled {
+		h := Node{Node: n.Name, Host: n.address(), WantedVersion: n.TalosVersion, WantedSchematic: n.SchematicID}
+		h.drift("it has install: true, and is not installed")
+		results = append(results, h)
+	}
 	return results
 }
 

@@ -303,6 +303,7 @@ func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 	n, running, ours := p.node, m.Running, m.System == observation.Configured
 	p.talosFacts = running.Facts
 	switch {
+	case m.InOtherCluster(): // it is held, whatever an earlier run has done with it
 	case ours && n.IP != "" && n.IP != m.Host:
 		f := held(CauseConfigured, "it is a member of its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
 		f.Hint = "to move it to that ip, as after a swap of its NIC, run " + advice.ConfigApply.Of(n.Cluster, n.Name).Inline() + "; if it has moved on purpose, fix its ip in the inventory"

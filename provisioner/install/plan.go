@@ -250,6 +250,7 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 		return Plan{}, err
 	}
 
+	known = known.WithoutLeftoverHolds(c.current().Nodes) // a command that only plans cannot delete them
 	plan.NewState = known.Empty()
 	checks := bootChecks{}
 	observed, err := c.observeSelected(ctx, known, request, unfinished, checks)

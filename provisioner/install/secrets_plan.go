@@ -49,14 +49,16 @@ func (p PlanNode) refuseConfig(f *Failure, hint string) PlanNode {
 func adviseOnOutdatedSecrets(plan *Plan, observed map[string]*observation.Machine) {
 	var seen health.Observation
 	for _, m := range observed {
-		seen.Nodes = append(seen.Nodes, health.Node{Talos: m.Running})
+		if !m.InOtherCluster() {
+			seen.Nodes = append(seen.Nodes, health.Node{Talos: m.Running})
+		}
 	}
 	if !seen.AllReject() {
 		return
 	}
 	for i, p := range plan.Nodes {
 		m := observed[p.node.ID()]
-		if p.Cause == CauseConfigured && !p.Reinstall && m != nil && m.Running.WrongPKI {
+		if p.Cause == CauseConfigured && !p.Reinstall && m != nil && m.Running.WrongPKI && !m.InOtherCluster() {
 			f := held(p.Cause, "it rejects the inventory's credentials, as all nodes do")
 			f.Hint = health.RotatedTalosCAHint.For(advice.Subject{Cluster: p.Cluster})
 			plan.Nodes[i] = p.refuse(f)

@@ -21,6 +21,7 @@ func (c *Controller) bmcs() power.BMCs {
 func (c *Controller) observer(known *machines.Known) *observation.Observer {
 	return &observation.Observer{
 		Fleet: c.fleet, Known: known, State: c.opts.Store, Identify: c.bmcs().Identify, Probe: c.opts.Prober.Probe, Leases: c.opts.Leases,
+		Nodes: c.listNodes,
 		Admin: func(n inventory.Node) observation.Admin {
 			admin, _ := c.access(n) // goalOf reports the error
 			if admin == nil {
@@ -56,7 +57,7 @@ func (c *Controller) observeSelected(ctx context.Context, known *machines.Known,
 		}
 		targets = append(targets, observation.Target{
 			Node: n, BMC: identify, NoBMC: identify == nil, Answers: func() { check.answers.Store(true) }, Loss: request.Reinstall[n.ID()], Asked: request.Looking.nodeDone,
-			Trusts: func(r store.Node) bool { return r.Run == unfinished && touched(r) },
+			Trusts: func(r store.Node) bool { return r.Run == unfinished && touched(r) }, Membership: identify != nil && !request.Reinstall[n.ID()],
 		})
 	}
 	observed, err := c.observer(known).Observe(ctx, targets...)

@@ -124,6 +124,9 @@ func (a worldAdmin) Details(ctx context.Context, host string) (talos.Details, er
 func (worldAdmin) KernelLog(context.Context, string) ([]string, error) { return nil, nil }
 func (worldAdmin) LastWords(context.Context, string) (string, error)   { return "", nil }
 
+// Kubeconfig fails, because no world has an API server that a real client could reach.
+func (worldAdmin) Kubeconfig(context.Context, string) ([]byte, error) { return nil, errSilent }
+
 func (a worldAdmin) Endpoints() []string { return a.w.clusters[a.node.Cluster].endpoints }
 
 func (a worldAdmin) Members(ctx context.Context, host string) ([]talos.ClusterMember, error) {

@@ -66,12 +66,20 @@ func New(all []store.Machine, holds []store.Hold) *Known {
 		}
 		if m.BMC == "" {
 			k.byName[m.NodeID()] = i
-		} else if other, taken := k.byBMC[m.BMC]; !taken || m.Seen.After(all[other].Seen) {
+		} else if other, taken := k.byBMC[m.BMC]; !taken || lastAtBMC(m).After(lastAtBMC(all[other])) {
 			k.byBMC[m.BMC] = i
 		}
 	}
 	k.index = identity.NewIndex(candidates)
 	return k
+}
+
+// lastAtBMC returns when a job has last worked on a machine behind its BMC.
+func lastAtBMC(m store.Machine) time.Time {
+	if m.Removed.After(m.Seen) {
+		return m.Removed
+	}
+	return m.Seen
 }
 
 // Found is the machine behind a node.

@@ -1,6 +1,7 @@
 package machines_test
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -261,5 +262,35 @@ func TestAHoldOfABoardIsNotThatOfItsNeighbours(t *testing.T) {
 	}
 	if released, err := machines.Release(s, second); released || err != nil {
 		t.Errorf("released %v, error %v", released, err)
+	}
+}
+
+func TestI11ARemovalEndsWhatAFormerBoardPassesOnBehindItsBMC(t *testing.T) {
+	t.Parallel()
+	newServer := identity.Facts{Serial: "NEW", BoardSerial: "ZM77"}
+	for name, bmc := range map[string]string{"with its file": "10.0.0.1", "without its file": ""} {
+		s, k := known(t)
+		first := k.Find(node("n1", "10.0.0.1"), board1).Adopt(board1, time.Now().Add(-time.Hour))
+		repaired := node("n1", bmc)
+		repaired.BoardSerial = board9.BoardSerial
+		event := store.Event{Time: time.Now(), Run: "removal", Cluster: "lab", Node: "n1"}
+		err := errors.Join(
+			s.SaveMachines(first),
+			machines.Removed(s, repaired, event, true),
+			machines.RemovePredecessors(s, []inventory.Node{node("n2", "10.0.0.2")}, event),
+		)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if k, err = machines.Load(s); err != nil {
+			t.Fatal(err)
+		}
+
+		if f := k.Find(node("n1", "10.0.0.1"), newServer); f.Installed() != "" || !k.WasRemoved("lab", "n1") {
+			t.Errorf("%s: the new server is %+v", name, f)
+		}
+		if f := k.Find(node("spare", "10.0.0.5"), board1); f.Installed() != "run-m1" {
+			t.Errorf("%s: the first board has lost its protection: %+v", name, f)
+		}
 	}
 }

@@ -30,6 +30,11 @@ func (k *Known) BeingRemoved(nodes []inventory.Node, cluster, node string) (stor
 	return store.Machine{}, false
 }
 
+// IsLeaving reports whether the removal of the machine from the cluster that it was last in has begun, and not ended.
+func (f Found) IsLeaving() bool {
+	return f.Hold != nil && isRemovalOf(*f.Hold, f.Machine) && !isLeftoverOf(*f.Hold, f.Machine)
+}
+
 // RemovedUnlisted follows Removed for a node without a file, whose machine has an ID. Without the BMC's address, Removed
 // does not find a machine that is only known by a serial.
 func RemovedUnlisted(s *store.Store, id string, nodes []inventory.Node, e store.Event, wiped bool) error {
@@ -44,6 +49,24 @@ func RemovedUnlisted(s *store.Store, id string, nodes []inventory.Node, e store.
 	return DeleteLeftovers(s, nodes)
 }
 
+// RemovePredecessors follows Removed. It takes the boards that the node of an event had before a swap out of its cluster too.
+// Each keeps the protection of its own disks, and no longer passes it on to a new server behind its BMC.
+func RemovePredecessors(s *store.Store, nodes []inventory.Node, e store.Event) error {
+	known, err := Load(s)
+	if err != nil {
+		return err
+	}
+
+	var former []store.Machine
+	for _, m := range known.Unlisted(nodes) {
+		if m.Cluster == e.Cluster && m.Node == e.Node && m.Removed.IsZero() {
+			m.Removed = e.Time.Add(-time.Second) // its successor was the last one behind the BMC
+			former = append(former, m)
+		}
+	}
+	return s.SaveMachines(former...)
+}
+
 // WasRemoved reports whether all machines that last had a name were removed from their cluster.
 func (k *Known) WasRemoved(cluster, node string) bool {
 	named := k.byTrace[cluster+"/"+node]
@@ -51,6 +74,25 @@ func (k *Known) WasRemoved(cluster, node string) bool {
 }
 
 func isRemovalOf(h store.Hold, m store.Machine) bool { return h.Removed && h.MachineID() == m.ID }
+
+// isLeftoverOf excludes a newer hold, which is of a second removal that is unfinished.
+func isLeftoverOf(h store.Hold, m store.Machine) bool {
+	return !m.Removed.IsZero() && isRemovalOf(h, m) && !h.Since.After(m.Removed)
+}
+
+// WithoutLeftoverHolds returns the machines as they are after DeleteLeftovers.
+func (k *Known) WithoutLeftoverHolds(nodes []inventory.Node) *Known {
+	if !slices.ContainsFunc(k.holds, func(h store.Hold) bool { return h.Removed }) {
+		return k
+	}
+
+	unlisted := k.Unlisted(nodes)
+	without := *k
+	without.holds = slices.DeleteFunc(slices.Clone(k.holds), func(h store.Hold) bool {
+		return slices.ContainsFunc(unlisted, func(m store.Machine) bool { return isLeftoverOf(h, m) })
+	})
+	return &without
+}
 
 // Leftovers is what the state still shows of removed nodes whose files were deleted. The records of their machines are no
 // part of it, because they protect a disk that was not wiped (I2, I11). Neither is a hold that a person has set.
@@ -70,7 +112,7 @@ func FindLeftovers(s *store.Store, nodes []inventory.Node) (left Leftovers, err 
 			continue
 		}
 		for _, h := range known.holds {
-			if isRemovalOf(h, m) && !h.Since.After(m.Removed) { // a newer one is of a second removal, which is unfinished
+			if isLeftoverOf(h, m) {
 				left.Holds = append(left.Holds, h)
 			}
 		}

@@ -38,10 +38,15 @@ type UnmanagedMember struct {
 	// Command removes it from the cluster. Note says why it is not a plain `provision remove`.
 	Command string `json:"command"`
 	Note    string `json:"note,omitempty"`
+	// MovedTo is the cluster that has its file now, or "".
+	MovedTo string `json:"movedTo,omitempty"`
 }
 
 // Text says what is wrong, and begins with the member's name.
 func (m UnmanagedMember) Text() string {
+	if m.MovedTo != "" {
+		return m.Name + " (" + m.Role + ") is still a member of the cluster, but its file has moved to " + m.MovedTo
+	}
 	return strings.TrimSuffix(m.Name+" ("+m.Role+") is a member of the cluster, but has no file in the inventory; "+m.Note, "; ")
 }
 

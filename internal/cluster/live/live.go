@@ -30,7 +30,7 @@ type Options struct {
 	// Inventory is the folder that Tree was read from.
 	Inventory string
 	Tree      *inventory.Tree
-	// StandIns are members without a file. They are added to Tree, also after a Reload.
+	// StandIns are members without a file. They are added to Tree, also after a Reload, and replace the node with their File.
 	StandIns []inventory.Node
 	State    *store.Store
 	// Access returns the talosconfig of a node's cluster, or nil if the inventory names none.

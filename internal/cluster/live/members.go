@@ -39,7 +39,9 @@ func (c *Cluster) Reload(ctx context.Context) {
 func (o Options) withStandIns(tree *inventory.Tree) *inventory.Tree {
 	for _, standIn := range o.StandIns {
 		if !slices.ContainsFunc(tree.Nodes, func(n inventory.Node) bool { return n.ID() == standIn.ID() }) {
-			tree = &inventory.Tree{Nodes: append(slices.Clip(tree.Nodes), standIn)}
+			// With its moved file, two nodes would have one machine (I1).
+			others := slices.DeleteFunc(slices.Clone(tree.Nodes), func(n inventory.Node) bool { return n.File != "" && n.File == standIn.File })
+			tree = &inventory.Tree{Nodes: append(others, standIn)}
 		}
 	}
 	return tree

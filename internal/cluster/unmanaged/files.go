@@ -11,6 +11,7 @@ import (
 
 // file is what ties a node of the inventory to a member.
 type file struct {
+	node     inventory.Node
 	id, name string
 	// objectName is the Node that its Talos reports as its own, or "" if it has not answered.
 	objectName string
@@ -37,7 +38,7 @@ func (s Survey) files(keep func(inventory.Node) bool) (all []file) {
 		if !keep(n) {
 			continue
 		}
-		f := file{id: n.ID(), name: n.Name, addresses: []string{n.IP}, facts: []identity.Facts{n.Facts()}}
+		f := file{node: n, id: n.ID(), name: n.Name, addresses: []string{n.IP}, facts: []identity.Facts{n.Facts()}}
 		if m := observed[f.id]; m != nil && m.RunsConfig() && m.Running.Reached {
 			f.objectName, f.addresses, f.facts = m.Running.Kubernetes.Name, append(f.addresses, m.Host), append(f.facts, m.Running.Facts)
 		} else if known := s.Known.Find(n, identity.Facts{}); !known.New {

@@ -34,16 +34,20 @@ type Survey struct {
 	Objects  []kubernetes.Node
 	Etcd     verdict.Etcd
 	Probe    func(ctx context.Context, host string) talos.Observation
+	// Accepts reports whether the Talos at a host accepts the credentials of a node's cluster.
+	Accepts func(ctx context.Context, n inventory.Node, host string) bool
 }
 
 // Member is a Node, an etcd member, or both.
 type Member struct {
 	web.UnmanagedMember
-	// Removable is false if `provision remove` would not reach its machine, or would reach one that has a file.
+	// Removable is false if `provision remove` would not reach its machine, or would reach one that works as another node.
 	Removable bool
 	// Machine is the ID of its machine in the state, or "". Facts come from there, or else from its Node.
 	Machine string
 	Facts   identity.Facts
+	// MovedFile is nil unless its file is in another cluster now.
+	MovedFile *inventory.Node
 
 	object    kubernetes.Node // zero without a Node
 	etcd      uint64          // 0 without an etcd member
@@ -130,7 +134,7 @@ func (s Survey) advise(ctx context.Context, m *Member, unlisted []store.Machine,
 		m.Address = m.addresses[0]
 	}
 	if i := slices.IndexFunc(owners, func(f file) bool { return f.hasMachineOf(*m) }); i >= 0 {
-		if !m.object.Ready { // otherwise its file has moved, and the plan of that node says so
+		if !s.adviseMoved(ctx, m, owners[i]) && !m.object.Ready { // otherwise its node was renamed, and the plan of that node says so
 			m.Command, m.Note = s.deletion(*m), "its machine or address now belongs to "+owners[i].id
 		}
 		return
@@ -151,6 +155,40 @@ func (s Survey) advise(ctx context.Context, m *Member, unlisted []store.Machine,
 	default:
 		m.Command, m.Removable, m.Note = verdict.RemoveDeadCommand(s.Cluster, m.Name), true, "it does not respond"
 	}
+}
+
+// adviseMoved gives a member its removal, if its file has moved to another cluster and its machine has not followed.
+func (s Survey) adviseMoved(ctx context.Context, m *Member, owner file) bool {
+	if owner.node.Cluster == s.Cluster || m.Address == "" || !owner.mayBe(*m) {
+		return false
+	}
+	if s.hasFollowed(ctx, *m, owner) {
+		return false
+	}
+
+	answers := s.Probe(ctx, m.Address).State != talos.Unreachable
+	switch {
+	case answers, m.object.Ready:
+		m.Command = advice.Remove.Of(s.Cluster, m.Name).String()
+	case owner.formerName != "": // only the state can tell that a silent machine was not installed elsewhere since
+		m.Command = verdict.RemoveDeadCommand(s.Cluster, m.Name)
+	default:
+		return false
+	}
+
+	m.Removable = true
+	m.MovedFile = &owner.node
+	m.MovedTo = owner.node.Cluster
+	m.Note = "its file has moved to the cluster " + m.MovedTo
+	return true
+}
+
+// hasFollowed reports whether the machine of a member runs in the cluster of its file.
+func (s Survey) hasFollowed(ctx context.Context, m Member, owner file) bool {
+	hosts := slices.Compact([]string{m.Address, cmp.Or(owner.node.IP, m.Address)})
+	return slices.ContainsFunc(hosts, func(host string) bool {
+		return s.Probe(ctx, host).State == talos.Configured && s.Accepts(ctx, owner.node, host)
+	})
 }
 
 // recall looks for the machine of a member among those of the state that have no file.

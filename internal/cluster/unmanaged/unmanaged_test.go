@@ -28,6 +28,8 @@ const (
 type scene struct {
 	Survey
 	dead bool
+	// followed means that n2 accepts the credentials of other clusters.
+	followed bool
 }
 
 func newScene() *scene {
@@ -46,8 +48,11 @@ func newScene() *scene {
 		}
 		return talos.Observation{State: talos.Configured}
 	}
+	s.Accepts = func(context.Context, inventory.Node, string) bool { return s.followed }
 	return s
 }
+
+func (s *scene) moveFile() { s.addFile(inventory.Node{Cluster: "dev", Name: "n2", UUID: uuid}, "") }
 
 // addFile adds a node whose Talos reports a Node as its own, or is silent for "".
 func (s *scene) addFile(n inventory.Node, objectName string) {
@@ -104,11 +109,19 @@ func TestAMemberWithoutAFileGetsTheCommandThatRemovesIt(t *testing.T) {
 			s.Objects[1].Name = "n2.example.com"
 			s.addFile(inventory.Node{Cluster: "prod", Name: "n2"}, "")
 		}, nil},
-		"a file that has moved to another cluster": {func(s *scene) { s.addFile(inventory.Node{Cluster: "dev", Name: "n2", UUID: uuid}, "") }, nil},
-		"a namesake in another cluster":            {func(s *scene) { s.addFile(inventory.Node{Cluster: "dev", Name: "n2", UUID: otherUUID}, "") }, []string{"worker: " + remove}},
+		"a file that has moved to another cluster": {(*scene).moveFile, []string{"worker: " + remove}},
+		"a moved file of a dead node": {func(s *scene) {
+			s.die()
+			s.record(identity.Facts{UUID: uuid})
+			s.moveFile()
+		}, []string{"worker: " + remove + " --dead"}},
+		"a moved file of a dead node that the state does not know": {func(s *scene) { s.die(); s.moveFile() }, []string{"worker: kubectl delete node n2"}},
+		"two folders for one cluster":                              {func(s *scene) { s.followed = true; s.moveFile() }, nil},
+		"a namesake in another cluster":                            {func(s *scene) { s.addFile(inventory.Node{Cluster: "dev", Name: "n2", UUID: otherUUID}, "") }, []string{"worker: " + remove}},
 		"what a moved machine has left behind": {func(s *scene) {
 			s.Objects[1].Ready = false
-			s.addFile(inventory.Node{Cluster: "dev", Name: "n2", UUID: uuid}, "")
+			s.followed = true
+			s.moveFile()
 		}, []string{"worker: kubectl delete node n2"}},
 		"a dead control plane whose address was given away": {func(s *scene) {
 			s.die()

@@ -83,6 +83,21 @@ func (f *Fleet) cluster(name string) (nodes []inventory.Node) {
 	return nodes
 }
 
+// firstOfEachCluster returns one node for each cluster.
+func (f *Fleet) firstOfEachCluster() (nodes []inventory.Node) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	seen := map[string]bool{}
+	for i := range f.nodes {
+		if cluster := f.nodes[i].Cluster; !seen[cluster] {
+			seen[cluster] = true
+			nodes = append(nodes, f.nodes[i])
+		}
+	}
+	return nodes
+}
+
 // ownerOf returns the id of the node with a static address, or "".
 func (f *Fleet) ownerOf(ip string) string {
 	f.mu.Lock()

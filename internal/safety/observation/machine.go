@@ -89,6 +89,8 @@ type Machine struct {
 	// Listed is whether the cluster lists a member with the node's name or address. The cluster is only
 	// asked about a machine that was not found otherwise.
 	Listed Answer
+	// Membership is only searched for if the machine rejects its cluster's credentials, or is silent and Target.Membership is set.
+	Membership Membership
 	// Unfinished means that no run would install it, because the inventory lacks its role, address or disk.
 	// It is not set for a machine that runs a config.
 	Unfinished bool
@@ -174,11 +176,13 @@ func (m *Machine) failedToBoot() bool {
 	return !m.Manual() && r.Attempts > 0 && !r.MayBeInUse && !r.SeenInMaintenance
 }
 
-// Member reports whether the node belongs to its cluster. It does unless it was removed, or the
+// Member reports whether the node belongs to its cluster. It does unless it was removed, or is in another one, or the
 // inventory does not want it installed, or not yet, and everything confirms that it is not. A cluster may
 // have no list of members. An unfinished node without an ip is then taken for new.
 func (m *Machine) Member() bool {
 	switch {
+	case m.InOtherCluster():
+		return false
 	case m.RunsConfig():
 		return true
 	case !m.Known.Removed.IsZero():
@@ -224,6 +228,9 @@ func Note(s *store.Store, by string, observed ...*Machine) error {
 		}
 		if m.System == Configured && m.Running.Role != "" {
 			next.Role = m.Running.Role
+		}
+		if found.New && m.InOtherCluster() {
+			next.Cluster, next.Node, next.Role = m.Membership.Cluster, m.Membership.Name, string(m.Membership.Role)
 		}
 		if m.Running.Kubernetes.Ready {
 			next.Installing = nil

@@ -49,6 +49,10 @@ type Observer struct {
 	Config func(inventory.Node) (machineconfig.Config, bool)
 	// Leases returns the addresses that our DHCP gave to each MAC, the latest first. It may be nil.
 	Leases func() map[string][]netip.Addr
+	// Nodes lists the Kubernetes Nodes of a node's cluster, with a kubeconfig from a control plane. It may be nil.
+	Nodes func(ctx context.Context, n inventory.Node, controlPlane string) ([]Registration, error)
+
+	registered sync.Map // a *registrationCache for each cluster
 
 	mu      sync.Mutex
 	leases  map[string][]netip.Addr
@@ -70,6 +74,8 @@ type Target struct {
 	Hosts []string
 	// Loss also asks for what is lost with its disks: its volumes and its part in etcd.
 	Loss bool
+	// Membership also asks the running members whether a silent machine is one of them.
+	Membership bool
 	// Answers is called as soon as a Talos answers at its ip, while the BMC may still be asked. It may be nil.
 	Answers func()
 	// Asked is called when its BMC and its addresses have been asked. It may be nil.
@@ -98,6 +104,7 @@ func (o *Observer) Observe(ctx context.Context, targets ...Target) ([]*Machine, 
 		err = each(ctx, targets, func(i int, t Target) error {
 			m := observed[i]
 			o.conclude(m, seen[i])
+			m.Membership = o.findMembership(ctx, m, t)
 			m.Rejoined = o.hasRejoined(ctx, m)
 			if t.Loss && m.System != Maintenance {
 				o.readVolumes(ctx, m)

@@ -76,6 +76,13 @@ var (
 		func(m *machine, _ *Consent) { m.Known.Stale = &record.StaleMember{} },
 		func(m *machine, _ *Consent) { m.Listed = observation.Yes },
 		func(m *machine, _ *Consent) { m.Listed, m.Record.Reinstall = observation.Yes, true },
+		func(m *machine, _ *Consent) { m.Node.Cluster, m.Membership.Cluster = "own", "own" },
+		func(m *machine, _ *Consent) {
+			m.Membership = observation.Membership{Cluster: "other", Role: observation.Worker}
+		},
+		func(m *machine, _ *Consent) {
+			m.Membership = observation.Membership{Cluster: "other", Role: observation.ControlPlane}
+		},
 		func(m *machine, _ *Consent) { m.Record.Attempts = 1 },
 		func(m *machine, _ *Consent) { m.Record.Attempts, m.Record.MayBeInUse = 1, true },
 	}
@@ -164,6 +171,9 @@ func breach(m *machine, a Action, c Consent) string {
 		{"I2: it was installed", a == Install && silent && !c.Begun && m.Known.ConfiguredBy != ""},
 		{"I11: it would start with stale etcd data", m.Known.Stale != nil && m.System != observation.Maintenance && is(Install|Configure|Reboot)},
 		{"I2: it is a member", a == Install && silent && !off && m.Listed == observation.Yes && (!c.Begun || !m.Record.Reinstall)},
+		{"I14: the running members list it", a == Install && silent && m.Membership.Cluster != ""},
+		{"I11: it belongs to another cluster", m.Membership.Cluster == "other" && (a == Install || removal)},
+		{"I13: another etcd may need it", a == Reinstall && configured && m.Membership.Role == observation.ControlPlane && !c.DataLoss},
 		{"I14: it may be in use", a == Install && silent && !off && !c.Begun && !c.InUse && (manual || m.Record.Attempts == 0 || m.Record.MayBeInUse)},
 		{"I14: silence is taken for emptiness", silent && is(Sweep|Configure)},
 		{"I14: it is taken for dead, or for the node", removal && (m.System == observation.Unproven || !c.Begun && silent != c.Dead)},

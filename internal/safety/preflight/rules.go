@@ -33,6 +33,8 @@ var rules = []struct {
 	{powers, CodeBMC, silentBMC},
 	{Install | wipes, CodeWrongMachine, anonymous},
 
+	{Install | Reinstall | removes, CodeInstalled, memberOfOtherCluster},
+	{Install, CodeInstalled, memberIsOff},
 	{Install, CodeInstalled, runsConfig},
 	{Install, CodeInstalled, installedBefore},
 	{Install, CodeInstalled, listedByCluster},
@@ -153,7 +155,8 @@ func installedBefore(r request) (text, hint string) {
 // was switched on. A cluster goes on listing a machine that is being reinstalled.
 func listedByCluster(r request) (text, hint string) {
 	reinstalling := r.consent.Begun && r.Record.Reinstall
-	return when(r.Listed == observation.Yes && r.System == observation.Silent && r.Powered() != observation.No && !reinstalling,
+	listed := r.Listed == observation.Yes || r.Membership.Cluster != ""
+	return when(listed && r.System == observation.Silent && r.Powered() != observation.No && !reinstalling,
 			"%s and does not respond, and its cluster lists a member with its name or address", r.power()),
 		"check the network between here and the node; " + reinstallHint + "; " + verdict.DeadHint(r.Node.Cluster, r.Node.Name)
 }

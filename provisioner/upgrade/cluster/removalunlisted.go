@@ -18,7 +18,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// unlistedNode stands in for a deleted file. machine is the ID of its machine in the state, or "".
+// unlistedNode stands in for a file that was deleted, or has moved to another cluster. machine is the ID of its machine in the state, or "".
 type unlistedNode struct {
 	inventory.Node
 	machine string
@@ -37,7 +37,7 @@ func (r *Removal) useStandIn(ctx context.Context) error {
 }
 
 // standIn returns a node for a member whose file was deleted, so that its removal passes the same guards. The node has no
-// BMC, because only the file knew its credentials and its certificate.
+// BMC, because only the file knew its credentials and its certificate. That of a moved file has one.
 func (u *Upgrade) standIn(ctx context.Context, r web.RemovalRequest) (unlistedNode, error) {
 	_, unknown := u.Tree.Select(inventory.Selection{Cluster: r.Cluster, Nodes: []string{r.Node}}) // it suggests similar names
 	unknown = web.Invalid(cmp.Or(unknown, fmt.Errorf("the inventory has no node %s in cluster %s", r.Node, r.Cluster)), "")
@@ -58,12 +58,23 @@ func (u *Upgrade) standIn(ctx context.Context, r web.RemovalRequest) (unlistedNo
 	case i < 0:
 		return u.interruptedStandIn(r, unknown)
 	case r.ToMaintenance:
-		return unlistedNode{}, web.Invalid(errors.New(r.Node+" has no file in the inventory, so it could not be installed again"), "restore its file, or omit --to-maintenance")
+		return unlistedNode{}, web.Invalid(errors.New(r.Node+" has no file in "+r.Cluster+", so it could not be installed there again"), "restore its file, or omit --to-maintenance")
 	case !members[i].Removable:
 		return unlistedNode{}, web.Invalid(errors.New(members[i].Text()), members[i].Remedy())
+	case members[i].MovedFile != nil:
+		return movedStandIn(r, members[i].Address, *members[i].MovedFile), nil
 	}
 	m := members[i]
 	return unlistedNode{nodeWith(r, m.Address, completeFacts(m, u.live.Talos(siblings[0]).Inspect(ctx, m.Address))), m.Machine}, nil
+}
+
+// movedStandIn has the machine of a moved file, and nothing of its new cluster. Since it lacks install: true, the removal
+// ends without a hold, and the new cluster can install the machine.
+func movedStandIn(r web.RemovalRequest, address string, moved inventory.Node) unlistedNode {
+	n := nodeWith(r, address, moved.Facts())
+	n.File = moved.File
+	n.BMC = moved.BMC
+	return unlistedNode{Node: n}
 }
 
 // completeFacts adds what the member's own Talos reports, because the state may only have serials that Talos cannot prove.
@@ -90,6 +101,11 @@ func (u *Upgrade) interruptedStandIn(r web.RemovalRequest, unknown error) (unlis
 	}
 	if m, found := known.BeingRemoved(u.Tree.Nodes, r.Cluster, r.Node); found {
 		return unlistedNode{nodeWith(r, cmp.Or(m.Address, m.IP), m.Facts), m.ID}, nil
+	}
+	for i, m := range known.FindAll(u.Tree.Nodes) {
+		if m.Cluster == r.Cluster && m.Node == r.Node && m.IsLeaving() && u.Tree.Nodes[i].Cluster != r.Cluster {
+			return movedStandIn(r, cmp.Or(m.Address, m.IP), u.Tree.Nodes[i]), nil
+		}
 	}
 	stored, err := u.live.Registry().Find(r.Cluster)
 	if err != nil {
@@ -124,11 +140,16 @@ func (o Options) withStandIn(standIn, sibling inventory.Node) Options {
 	return o
 }
 
-// forgetUnlisted ends what the state has of the machine behind a stand-in.
+// forgetUnlisted ends what the state has of the node's machines that no file names: its former boards, and that of a stand-in.
 func (r *Removal) forgetUnlisted(e store.Event, wiped bool) error {
-	if r.unlisted == "" {
+	tree := r.live.LoadedTree()
+	if tree == nil { // every machine would seem to have no file
 		return nil
 	}
-	files := slices.DeleteFunc(slices.Clone(r.live.LoadedTree().Nodes), func(n inventory.Node) bool { return n.File == "" })
+
+	files := slices.DeleteFunc(slices.Clone(tree.Nodes), func(n inventory.Node) bool { return n.File == "" })
+	if err := machines.RemovePredecessors(r.live.State, files, e); err != nil || r.unlisted == "" {
+		return err
+	}
 	return machines.RemovedUnlisted(r.live.State, r.unlisted, files, e, wiped)
 }

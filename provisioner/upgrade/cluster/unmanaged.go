@@ -7,6 +7,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/unmanaged"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -27,6 +28,9 @@ func (u *Upgrade) findUnmanaged(ctx context.Context) ([]unmanaged.Member, error)
 		return nil, err
 	}
 	s := unmanaged.Survey{Cluster: u.Request.Cluster, Files: u.live.LoadedTree().Nodes, Known: observer.Known, Probe: observer.Probe}
+	s.Accepts = func(ctx context.Context, n inventory.Node, host string) bool {
+		return u.live.Talos(n).Inspect(ctx, host).Reached
+	}
 	var planes []verdict.EtcdNode
 	for _, n := range u.live.Nodes() {
 		m := u.live.Machine(n)

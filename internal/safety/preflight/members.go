@@ -1,0 +1,34 @@
+package preflight
+
+import (
+	"fmt"
+
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
+)
+
+// memberOfOtherCluster protects a machine whose file has moved. --reinstall still takes a worker. For a running control
+// plane, it would ask the etcd of the wrong cluster (I13).
+func memberOfOtherCluster(r request) (text, hint string) {
+	votes := r.Membership.Role == observation.ControlPlane && r.RunsConfig()
+	mayBeWiped := r.action&Reinstall != 0 && (!votes || r.consent.DataLoss)
+	if !r.InOtherCluster() || mayBeWiped {
+		return "", ""
+	}
+
+	cluster, name := r.Membership.Cluster, r.Membership.Name
+	hint = "move its file back, or remove it there first with " + advice.Remove.Of(cluster, name).Inline()
+	if r.System == observation.Silent {
+		hint = "power it on, and then " + hint + "; " + verdict.DeadHint(cluster, name)
+	}
+	return fmt.Sprintf("it is still a member of the cluster %s, as %s", cluster, name), hint
+}
+
+// memberIsOff protects a member that the state does not know (I14).
+func memberIsOff(r request) (text, hint string) {
+	isMember := r.Membership.Cluster != "" && !r.InOtherCluster()
+	isOff := r.System == observation.Silent && r.Powered() == observation.No
+	return when(isMember && isOff, "it is powered off, and its cluster lists it as the member %s", r.Membership.Name),
+		"power it on with " + r.formatCommand(advice.PowerOn)
+}
