@@ -62,11 +62,11 @@ func (s releasedState) listInstalled(t *testing.T) map[string]string {
 	return installed
 }
 
-// Release c2caf8b9 wrote the first sample, and 2df39ccf the second. Each has five installed nodes, a finished
+// Release c2caf8b9 wrote the first sample, 2df39ccf the second, and 6596b799 the third. Each has five installed nodes, a finished
 // bootstrap step, two etcd snapshots, a wiped disk, a hold and a suspension.
 func TestReleasedStatesOfSchema5AndTheirBackupsOpenWhole(t *testing.T) {
 	t.Parallel()
-	for _, sample := range []string{"schema-5", "schema-5-requests"} {
+	for _, sample := range []string{"schema-5", "schema-5-requests", "schema-5-open-jobs"} {
 		t.Run(sample, func(t *testing.T) {
 			t.Parallel()
 			for _, state := range unpackReleasedStates(t, sample) {
@@ -98,13 +98,15 @@ func TestReleasedStatesOfSchema5AndTheirBackupsOpenWhole(t *testing.T) {
 	}
 }
 
-// The removal was killed after its cordon.
+// The removal was killed after its cordon. Only the second sample has it in the list of open jobs.
 func TestAReleasedStateKeepsAnUnfinishedRemovalWithItsFlags(t *testing.T) {
 	t.Parallel()
-	for _, state := range unpackReleasedStates(t, "schema-5-requests") {
-		state.runCommand(t, "status").says(t, exitDone, "remove node-04", "--accept-dhcp", "--to-maintenance")
-		if events := strings.Count(state.runCommand(t, "events", "-o", "json").out, "\n"); events < 114 {
-			t.Errorf("%s has %d of 114 events", state, events)
+	for sample, wantEvents := range map[string]int{"schema-5-requests": 114, "schema-5-open-jobs": 106} {
+		for _, state := range unpackReleasedStates(t, sample) {
+			state.runCommand(t, "status").says(t, exitDone, "remove node-04", "--accept-dhcp", "--to-maintenance")
+			if events := strings.Count(state.runCommand(t, "events", "-o", "json").out, "\n"); events < wantEvents {
+				t.Errorf("%s has %d of %d events", state, events, wantEvents)
+			}
 		}
 	}
 }
