@@ -14,6 +14,8 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 )
 
+const defaultDir = ".demo"
+
 // options are the options of the command line.
 type options struct {
 	config fleet.Config
@@ -61,7 +63,7 @@ func checkFlags(config fleet.Config) error {
 
 // fleetFlags adds the flags for the machines of the fleet and their faults.
 func fleetFlags(flags *flag.FlagSet, config *fleet.Config) {
-	flags.StringVar(&config.Dir, "dir", ".demo", "directory for inventory, configuration, state and cache; a demo uses a temporary one unless this is given")
+	flags.StringVar(&config.Dir, "dir", defaultDir, "directory for inventory, configuration, state and cache; a demo uses a temporary one unless this is given")
 	flags.StringVar(&config.Cluster, "cluster", "demo", "name of the cluster")
 	flags.IntVar(&config.Nodes, "nodes", 12, "number of machines")
 	flags.Func("clusters", "clusters instead of --cluster and --nodes, as `name:control-planes:workers,...`", func(text string) (err error) {

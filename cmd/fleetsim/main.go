@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"runtime/debug"
 	"syscall"
 
@@ -41,6 +40,8 @@ func dispatch(ctx context.Context, args []string) error {
 	switch {
 	case len(args) > 0 && args[0] == "check":
 		return check(ctx, args[1:], os.Stdin, os.Stdout)
+	case len(args) > 0 && args[0] == "hardware":
+		return causeHardwareEvent(ctx, args[1:], os.Stdout)
 	case len(args) > 0 && args[0] == "demo":
 		return runDemo(ctx, args[1:])
 	}
@@ -78,8 +79,7 @@ func run(ctx context.Context, args []string) (err error) {
 	if config.Installed {
 		state = "all powered on and ready"
 	}
-	// Scripts wait for this file.
-	if err := os.WriteFile(filepath.Join(config.Dir, "ready"), nil, 0o644); err != nil {
+	if err := writeReady(config.Dir, f.TruthURL()); err != nil {
 		return err
 	}
 	fmt.Printf("Emulating %d machines, %s. Run in another terminal:\n\n", len(f.Machines()), state)
@@ -87,6 +87,7 @@ func run(ctx context.Context, args []string) (err error) {
 		fmt.Printf("  provision --config %s install --cluster %s\n", f.ConfigFile(), name)
 	}
 	fmt.Printf("\nGround truth for `fleetsim check`: %s\n", f.TruthURL())
+	fmt.Printf("Power losses, silent BMCs and swapped parts: fleetsim hardware --dir %s --help\n", config.Dir)
 	fmt.Print("\nCtrl-C stops the fleet.\n")
 	<-ctx.Done()
 	fmt.Println()
