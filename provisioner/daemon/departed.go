@@ -14,10 +14,28 @@ func (in *installer) endDeparted(l *leading) []store.Run {
 	if err != nil {
 		in.opts.Log.Warn("unfinished runs could not be read or compared with the inventory", "error", err)
 	}
+	in.forgetDepartedFailures(l)
 	return idle
 }
 
-// Nodes leaves out what the next controller of the site will take out of a stopped run or keeps of a removed node,
+// forgetDepartedFailures looks once for each inventory and once after each job, because it reads every record.
+func (in *installer) forgetDepartedFailures(l *leading) {
+	g := in.inventory.newestGeneration()
+	if g.Tree == nil {
+		return
+	}
+
+	if previous := in.departuresSeen.Swap(g.Tree); previous == g.Tree {
+		return
+	}
+
+	if err := l.controller.ForgetDepartedFailures(g.Tree.Nodes); err != nil {
+		in.departuresSeen.Store(nil)
+		in.opts.Log.Warn("the records of failed nodes could not be compared with the inventory", "error", err)
+	}
+}
+
+// Nodes leaves out what the next controller of the site will take out of a run or keeps of a removed node,
 // because a command that only reads cannot do that.
 func (o *Own) Nodes(ctx context.Context, cluster string) ([]store.Node, error) {
 	nodes, err := o.Daemon.Nodes(ctx, cluster)
@@ -33,7 +51,11 @@ func (o *Own) Nodes(ctx context.Context, cluster string) ([]store.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	gone := left.Records
+	failures, err := install.DepartedFailures(o.opts.Store, g.Tree.Nodes)
+	if err != nil {
+		return nil, err
+	}
+	gone := slices.Concat(left.Records, failures)
 	for _, r := range runs {
 		if who, _, _ := o.opts.Store.Leader(r.Site); who != "" && !r.Stopped {
 			continue // it may be active, with a newer inventory

@@ -92,6 +92,9 @@ func (jr *jobRunner) start(ctx context.Context, l *leading, j *job) error {
 		if err == nil {
 			err = surviving(func() error { return jr.carryOut(ctx, j) })
 		}
+		if err == nil {
+			jr.closeFulfilled(ctx, l, j)
+		}
 		jr.conclude(ctx, j, err)
 		if j.concluded != nil {
 			j.concluded()
@@ -109,6 +112,13 @@ func (jr *jobRunner) carryOut(ctx context.Context, j *job) error {
 		}
 	}
 	return j.op.Run(ctx)
+}
+
+// closeFulfilled comes before the end of a job, because a command exits then.
+func (jr *jobRunner) closeFulfilled(ctx context.Context, l *leading, j *job) {
+	if err := surviving(func() error { return jr.open.closeFulfilled(ctx, l, j) }); err != nil {
+		jr.opts.Log.Warn("an open rollout could not be compared with its nodes, so it stays open", "cluster", j.past.Cluster, "error", err)
+	}
 }
 
 // conclude stores how a job has ended.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/commandline"
@@ -128,7 +129,9 @@ func (oj *openJobs) findApprovedTargets(run store.Run) (targets []record.Target,
 		if i < 0 || !slices.Contains(approved.Changes, approval.Reinstall) {
 			continue
 		}
-		machine, err := json.Marshal(stored[i])
+		ordered := stored[i]
+		ordered.Seen = time.Time{} // the run has written the machine's record before its approval
+		machine, err := json.Marshal(ordered)
 		if err != nil {
 			return nil, err
 		}

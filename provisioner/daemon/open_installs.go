@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
@@ -10,46 +9,11 @@ import (
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file keeps track of the nodes that an open installation has left.
-
-// describeOrder implements listedOp. Bootstrap steps have their own record.
-func (o *installOp) describeOrder() (entry record.OpenJob, ordered bool, err error) {
-	entry.Kind = record.KindInstall
-	if o.request == nil || o.request.Bootstrap {
-		return entry, false, nil
-	}
-	known, err := machines.Load(o.installer.opts.Store)
-	if err != nil {
-		return entry, false, err
-	}
-	nodes := nodesIn(o.installer.inventory.newestGeneration(), o.plan.Cluster)
-	var names []string
-	for _, planned := range o.plan.Nodes {
-		if slices.Contains(idleActions, planned.Action) {
-			continue
-		}
-		names = append(names, planned.Node)
-		if !planned.Reinstall {
-			continue
-		}
-		target, err := identifyTarget(known, nodes, planned.Node)
-		if err != nil {
-			return entry, false, err
-		}
-		entry.Targets = append(entry.Targets, target)
-	}
-	entry.Nodes = wording.FoldNames(names)
-	request := *o.request
-	request.Digest = ""
-	request.OutsideWindow = false // it was only allowed for this moment
-	entry.Request, err = json.Marshal(request)
-	return entry, len(names) > 0, err
-}
 
 // settleOrders implements listedOp. It also takes its nodes out of the earlier orders.
 func (o *installOp) settleOrders(c *record.Cluster, end ending) {
@@ -59,6 +23,9 @@ func (o *installOp) settleOrders(c *record.Cluster, end ending) {
 	}
 	for _, n := range o.summary.Skipped {
 		finished[n.Node] = true
+	}
+	for _, name := range o.members {
+		finished[name] = true
 	}
 	for i, entry := range c.Open {
 		if entry.Kind != record.KindInstall {
@@ -99,14 +66,28 @@ func replaceInstalls(c *record.Cluster, entry record.OpenJob) record.OpenJob {
 		left := withoutNodes(earlier.Nodes, func(name string) bool { return taken[name] || isBack(earlier, name) })
 		c.Open[i].Nodes = left
 		for _, target := range earlier.Targets {
-			isOrderedAgain := slices.ContainsFunc(entry.Targets, func(t record.Target) bool { return t.Node == target.Node })
-			if left == "" && target.Reinstalled && !isOrderedAgain {
+			again := slices.IndexFunc(entry.Targets, func(t record.Target) bool { return t.Node == target.Node })
+			switch {
+			case again >= 0:
+				entry.Targets[again] = continueTarget(entry.Targets[again], target)
+			case left == "" && target.Reinstalled:
 				entry.Targets = append(entry.Targets, target)
 			}
 		}
 	}
 	c.CloseJobs(hasNoNodeLeft)
 	return entry
+}
+
+// continueTarget gives the target of a later order what an earlier one has achieved, unless the later one wipes its result.
+func continueTarget(later, earlier record.Target) record.Target {
+	isSpared := later.Emptied
+	if isSpared || !earlier.Reinstalled {
+		later.Emptied = later.Emptied || earlier.Emptied
+		later.Reinstalled = earlier.Reinstalled
+	}
+
+	return later
 }
 
 func isBack(entry record.OpenJob, name string) bool {
@@ -124,18 +105,9 @@ func (oj *openJobs) narrowInstall(cluster string, entry record.OpenJob) (record.
 	if err := json.Unmarshal(entry.Request, &request); err != nil {
 		return entry, err
 	}
-	g := oj.inventory.newestGeneration()
-	left, err := oj.findPresentNames(g, cluster, withoutNodes(entry.Nodes, func(name string) bool { return awaitsWipe(entry, name) }))
+	left, wiped, err := oj.listNodesLeft(oj.inventory.newestGeneration(), cluster, entry)
 	if err != nil {
 		return entry, err
-	}
-	ordered, _ := inventory.ParseHostlist(entry.Nodes)
-	var wiped []string
-	for _, target := range entry.Targets {
-		name, isListed := findTarget(g, cluster, target)
-		if isListed && !target.Reinstalled && slices.Contains(ordered, target.Node) {
-			wiped = append(wiped, name)
-		}
 	}
 	entry.Nodes = wording.FoldNames(slices.Compact(slices.Sorted(slices.Values(slices.Concat(left, wiped)))))
 	request.Cluster = cluster
@@ -148,6 +120,25 @@ func (oj *openJobs) narrowInstall(cluster string, entry record.OpenJob) (record.
 	entry.Command = commandline.OfInstall(request)
 	entry.Request, err = json.Marshal(request)
 	return entry, err
+}
+
+// listNodesLeft returns the present names of the nodes that an installation has yet to install, without and with a wipe. A machine
+// that has replaced a target gets none, because the permission was not for it (I15).
+func (oj *openJobs) listNodesLeft(g source.Generation, cluster string, entry record.OpenJob) (plain, wiped []string, err error) {
+	ordered, _ := inventory.ParseHostlist(entry.Nodes)
+
+	isWiped := map[string]bool{}
+	for _, target := range entry.Targets {
+		name, isListed := findTarget(g, cluster, target)
+		if isListed && !target.Reinstalled && slices.Contains(ordered, target.Node) {
+			isWiped[target.Node] = true
+			wiped = append(wiped, name)
+		}
+	}
+
+	plain, err = oj.findPresentNames(g, cluster, withoutNodes(entry.Nodes, func(name string) bool { return isWiped[name] }))
+
+	return plain, wiped, err
 }
 
 // findPresentNames follows the renames of some nodes, and leaves out those without a file. Without an inventory, the stored names count.
@@ -177,32 +168,4 @@ func (oj *openJobs) findPresentNames(g source.Generation, cluster, hostlist stri
 	}
 	slices.Sort(present)
 	return present, nil
-}
-
-// spareReinstalled takes the nodes that an open job has finished out of a request that repeats it. A request that names fewer
-// nodes is a new order.
-func (oj *openJobs) spareReinstalled(g source.Generation, request install.Request) error {
-	if len(request.Reinstall) == 0 {
-		return nil
-	}
-	c, err := oj.readRecord(request.Cluster)
-	if err != nil {
-		return err
-	}
-	for _, entry := range c.Open {
-		var finished []string
-		repeatsIt := entry.Kind == record.KindInstall
-		for _, target := range entry.Targets {
-			name, isListed := findTarget(g, request.Cluster, target)
-			id := request.Cluster + "/" + name
-			repeatsIt = repeatsIt && (!isListed || request.Reinstall[id])
-			if isListed && target.Reinstalled {
-				finished = append(finished, id)
-			}
-		}
-		if repeatsIt {
-			maps.DeleteFunc(request.Reinstall, func(id string, _ bool) bool { return slices.Contains(finished, id) })
-		}
-	}
-	return nil
 }

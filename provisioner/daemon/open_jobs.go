@@ -78,7 +78,7 @@ func replaceOrders(c *record.Cluster, entry record.OpenJob) record.OpenJob {
 		if entry.IsRollout() {
 			return earlier.Run == entry.Run || coversSelection(entry, earlier)
 		}
-		return earlier.Nodes == entry.Nodes
+		return earlier.Nodes == entry.Nodes || hasSameMachine(entry, earlier)
 	})
 	return entry
 }

@@ -52,6 +52,23 @@ func isMachine(n inventory.Node, m store.Machine) bool {
 	return !machines.New([]store.Machine{m}, nil).Find(n, identity.Facts{}).New
 }
 
+// hasSameMachine reports whether two removals or wipes are of one machine, which may have been renamed between them.
+func hasSameMachine(a, b record.OpenJob) bool {
+	id := readMachineID(a)
+
+	return id != "" && id == readMachineID(b)
+}
+
+// readMachineID returns "" for a job whose machine is unknown.
+func readMachineID(j record.OpenJob) string {
+	var m store.Machine
+	if len(j.Targets) == 0 || json.Unmarshal(j.Targets[0].Machine, &m) != nil {
+		return ""
+	}
+
+	return m.ID
+}
+
 // findNodeOrder returns the open removal or wipe of a node, or the zero value.
 func (oj *openJobs) findNodeOrder(cluster, kind, node string) (record.OpenJob, error) {
 	c, err := oj.readRecord(cluster)

@@ -48,12 +48,14 @@ func (in *installer) planInstall(ctx context.Context, r web.RunRequest) (plan in
 	if err != nil {
 		return plan, g, err
 	}
-	if err := in.open.spareReinstalled(g, request); err != nil {
+	spared, err := in.spareReinstalled(ctx, l, g, request)
+	if err != nil {
 		return plan, g, err
 	}
 	request.Looking, request.Daemon, request.WithoutSecrets = &install.Looking{}, !in.own, in.onlyPlans
 	defer in.plans.trackPlanning(r.Cluster, request.Looking)()
 	plan, err = l.controller.Plan(ctx, request)
+	explainSpared(plan, spared)
 	return plan, g, err
 }
 

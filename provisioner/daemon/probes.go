@@ -41,6 +41,7 @@ type prober struct {
 	jobs        *jobTable
 	comparisons *comparisonCache
 	events      *eventLog
+	open        *openJobs
 }
 
 // probeNodes sweeps at each interval, and sooner after a job or a change of the inventory, until the leadership ends.
@@ -55,6 +56,9 @@ func (pr *prober) probeNodes(l *leading) error {
 	p := &probe.Prober{Store: pr.opts.Store, Site: pr.opts.Site, Elsewhere: pr.ofAnotherSite, Working: pr.working, Tell: pr.tellHealth}
 	p.Publish = func(health map[string]web.NodeHealth, clusters []web.ClusterHealth) {
 		l.swept.Store(&sweep{health, clusters, time.Now()})
+		if err := pr.open.settleHealthy(health, pr.jobs.isBusy); err != nil {
+			pr.opts.Log.Warn("the open installations could not be compared with the health of their nodes", "error", err)
+		}
 	}
 	defer p.Wait()
 	var (

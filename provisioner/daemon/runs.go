@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -28,6 +29,8 @@ type installer struct {
 	// onlyPlans means that it belongs to a command that starts nothing.
 	onlyPlans bool
 	backoffs  backoffs
+	// departuresSeen is the inventory that the failed nodes were last compared with. The end of a run clears it.
+	departuresSeen atomic.Pointer[inventory.Tree]
 }
 
 // installOp is the operation of an installation.
@@ -49,6 +52,8 @@ type installOp struct {
 	enlistedOnce sync.Once
 	stopped      atomic.Bool     // by a person
 	summary      install.Summary // valid when the job has ended
+	// members are the nodes that the run has given up, although they run an installation of their cluster.
+	members []string
 }
 
 // idleActions leave a node as it is.
@@ -67,7 +72,7 @@ func (o *installOp) Plan(ctx context.Context) (p planned, err error) {
 			p.nodes = append(p.nodes, n.Node)
 			p.past.Nodes, p.past.Target = len(p.nodes), string(n.Until) // without a requested goal, any node's will do
 		}
-		if !slices.Contains(idleActions, n.Action) {
+		if isTouched(n) {
 			p.touches = append(p.touches, n.Node)
 		}
 	}
@@ -92,6 +97,9 @@ func (o *installOp) execute(ctx context.Context) (err error) {
 		return err
 	}
 	o.summary, err = o.l.controller.Run(ctx, o.plan)
+	if err == nil {
+		o.members = o.findMembers(ctx)
+	}
 	return err
 }
 
@@ -143,6 +151,7 @@ func (o *installOp) newJob(ctx context.Context) *job {
 		},
 		concluded: func() {
 			o.installer.events.published(store.Event{})
+			o.installer.departuresSeen.Store(nil)
 			o.l.wake()
 		},
 	}

@@ -48,6 +48,54 @@ func Departed(s *store.Store, r store.Run, nodes []inventory.Node) (departed []s
 	return departed, !slices.Contains(slices.Collect(maps.Values(open)), true), nil
 }
 
+// DepartedFailures returns the records of new nodes that a finished run has given up, and whose machines the inventory no longer
+// has under any name. The record of a machine that has been Ready stays, because it may still be a member.
+func DepartedFailures(s *store.Store, nodes []inventory.Node) ([]store.Node, error) {
+	records, err := s.Nodes("")
+	if err != nil {
+		return nil, err
+	}
+
+	listed := make(map[string]bool, len(nodes))
+	for _, n := range nodes {
+		listed[n.ID()] = true
+	}
+
+	failures := slices.DeleteFunc(records, func(r store.Node) bool { return listed[recordID(r)] || !State(r.State).GivenUp() })
+	if len(failures) == 0 {
+		return nil, nil
+	}
+
+	kept, errPresent := presentMachines(s, nodes)
+	all, errMachines := s.Machines()
+	runs, errRuns := s.Runs()
+	if err := errors.Join(errPresent, errMachines, errRuns); err != nil {
+		return nil, err
+	}
+
+	for _, m := range all {
+		if m.ConfiguredBy != "" && m.Installing == nil {
+			kept[m.ID] = true
+		}
+	}
+
+	return slices.DeleteFunc(failures, func(r store.Node) bool {
+		isUnfinished := slices.ContainsFunc(runs, func(run store.Run) bool { return run.ID == r.Run && run.Finished.IsZero() })
+
+		return kept[r.Machine] || isUnfinished
+	}), nil
+}
+
+// ForgetDepartedFailures deletes what DepartedFailures finds. The machines keep their protection and their records.
+func (c *Controller) ForgetDepartedFailures(nodes []inventory.Node) error {
+	failures, err := DepartedFailures(c.opts.Store, nodes)
+	if err != nil {
+		return err
+	}
+
+	return c.forget(failures)
+}
+
 // presentMachines returns the IDs of the machines that the nodes have, or may have.
 func presentMachines(s *store.Store, nodes []inventory.Node) (map[string]bool, error) {
 	known, err := machines.Load(s)
@@ -111,7 +159,7 @@ func (c *Controller) forget(departed []store.Node) error {
 		}
 		event := store.Event{
 			Time: time.Now().UTC(), Run: record.Run, Cluster: record.Cluster, Node: record.Name, State: string(Pending), Previous: record.State,
-			Message: "removed from the inventory, so its run continues without it",
+			Message: "removed from the inventory, so it is no longer part of its run",
 		}
 		if err := c.opts.Store.Forget(record.Cluster, record.Name, event, m); err != nil {
 			return err

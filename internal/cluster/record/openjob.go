@@ -38,7 +38,9 @@ type Target struct {
 	Node string `json:"node"`
 	// Machine is a store.Machine. It has no values for a node without a file.
 	Machine json.RawMessage `json:"machine,omitempty"`
-	// Reinstalled means that the job has brought it back, so that it is not wiped again.
+	// Emptied means that the installation which it had at the order is gone.
+	Emptied bool `json:"emptied,omitempty"`
+	// Reinstalled means that this job or another one has brought it back since, so that it is not wiped again.
 	Reinstalled bool `json:"reinstalled,omitempty"`
 }
 

@@ -1,0 +1,175 @@
+package daemon
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// This file finds out whether the machine of a reinstallation has an installation that is newer than the order (I29). It compares
+// the machine with the copy that the order has stored, so it matters neither which job has worked on it, nor what a clock says.
+
+// targetProgress is what has become of a target since its order.
+type targetProgress struct {
+	// name is its present name.
+	name                 string
+	emptied, reinstalled bool
+	// finishedByOtherJob means that the order owes it nothing more, not even a hook.
+	finishedByOtherJob bool
+}
+
+// targetFacts are what the state has about a target.
+type targetFacts struct {
+	name string
+	// ordered is the machine at the time of the order.
+	ordered, machine store.Machine
+	record           store.Node
+	// replaced means that the ordered machine has left the inventory. The other fields describe the one that has its name.
+	replaced bool
+}
+
+func (oj *openJobs) readTargets(cluster string, entries []record.OpenJob) (map[jobTarget]targetProgress, error) {
+	reinstalls := slices.DeleteFunc(entries, func(j record.OpenJob) bool { return j.Kind != record.KindInstall || len(j.Targets) == 0 })
+	if len(reinstalls) == 0 {
+		return map[jobTarget]targetProgress{}, nil
+	}
+
+	known, err := machines.Load(oj.opts.Store)
+	if err != nil {
+		return nil, err
+	}
+
+	g := oj.inventory.newestGeneration()
+	all := map[jobTarget]targetProgress{}
+	for _, entry := range reinstalls {
+		var request web.RunRequest
+		if err := json.Unmarshal(entry.Request, &request); err != nil {
+			return nil, err
+		}
+
+		isInterrupted, err := oj.hasUnfinishedRun(cluster, entry)
+		if err != nil {
+			return nil, err
+		}
+
+		for _, target := range entry.Targets {
+			facts, err := oj.readTargetFacts(g, known, cluster, target)
+			if err != nil {
+				return nil, err
+			}
+
+			progress := facts.judge(target, install.Goal(request.Until))
+			isDone := progress.reinstalled && !install.State(facts.record.State).GivenUp()
+			progress.finishedByOtherJob = isDone && !isInterrupted && facts.record.Run != entry.Run
+			all[keyOfTarget(entry, target)] = progress
+		}
+	}
+
+	return all, nil
+}
+
+// hasUnfinishedRun reports whether an installation must stay open so that somebody can continue or end its run.
+func (oj *openJobs) hasUnfinishedRun(cluster string, entry record.OpenJob) (bool, error) {
+	run, isUnfinished, err := oj.opts.Store.UnfinishedRun(cluster, entry.Site)
+
+	return isUnfinished && run.ID == entry.Run, err
+}
+
+func (oj *openJobs) readTargetFacts(g source.Generation, known *machines.Known, cluster string, target record.Target) (f targetFacts, err error) {
+	f.name = target.Node
+	if err := json.Unmarshal(target.Machine, &f.ordered); err != nil {
+		return f, err
+	}
+
+	name, isListed := findTarget(g, cluster, target)
+	if isListed {
+		f.name = name
+	}
+
+	nodes := nodesIn(g, cluster)
+	i := slices.IndexFunc(nodes, func(n inventory.Node) bool { return n.Name == f.name })
+
+	var found machines.Found
+	switch {
+	case g.Tree == nil:
+		found = known.Find(inventory.Node{Cluster: cluster, Name: f.name}, f.ordered.Facts)
+	case i >= 0:
+		found = known.Find(nodes[i], identity.Facts{})
+	default:
+		return f, nil
+	}
+
+	f.machine = found.Machine
+	f.replaced = !isListed
+	f.record, err = found.Record(oj.opts.Store)
+
+	return f, err
+}
+
+// judge keeps what was seen earlier, because each job replaces the record of its nodes. until is the goal that the order has named.
+func (f targetFacts) judge(target record.Target, until install.Goal) targetProgress {
+	progress := targetProgress{name: f.name}
+
+	// Such a node looks like a running member, but only another wipe corrects it.
+	isWrong := install.Cause(f.record.Cause) == install.CauseInstalledDiffers
+	progress.emptied = !isWrong && (target.Emptied || f.showsInstallationGone())
+
+	isNew := progress.emptied || f.replaced
+	progress.reinstalled = isNew && isBroughtBack(f.record, until)
+
+	return progress
+}
+
+// showsInstallationGone reports whether the machine has lost the installation that it had at the order.
+func (f targetFacts) showsInstallationGone() bool {
+	if f.replaced {
+		return false
+	}
+
+	// ConfiguredBy lasts as long as an installation does. One that the state did not know may only have been found since.
+	wasKnown := f.machine.ID == f.ordered.ID && f.ordered.ConfiguredBy != ""
+	if wasKnown && f.machine.ConfiguredBy != f.ordered.ConfiguredBy {
+		return true
+	}
+
+	if f.machine.Seen.Equal(f.ordered.Seen) { // the record is from before the order
+		return false
+	}
+
+	// A node that fetches its config is never seen in maintenance mode. An upgrade may also boot a known one from the network.
+	wasInstalling := f.record.Reinstall || !wasKnown && f.record.Attempts > 0
+
+	return f.record.SeenInMaintenance || wasInstalling && hasBootedInstallation(f.record)
+}
+
+func hasBootedInstallation(n store.Node) bool {
+	if !install.State(n.State).GivenUp() {
+		return install.Ended(n, install.Goal(n.Goal))
+	}
+
+	afterBoot := []install.Cause{install.CauseBootstrap, install.CauseNotReady, install.CauseWorkloads}
+
+	return slices.Contains(afterBoot, install.Cause(n.Cause))
+}
+
+// isBroughtBack reports whether a job has taken a node as far as an order wanted it. It may have data again from then on.
+func isBroughtBack(n store.Node, until install.Goal) bool {
+	if install.State(n.State).GivenUp() {
+		return install.Cause(n.Cause) == install.CauseWorkloads
+	}
+
+	stopsEarlier := install.Goal(n.Until) == install.UntilMaintenance && until != install.UntilMaintenance
+	if stopsEarlier && !n.Reinstall {
+		return false
+	}
+
+	return install.Ended(n, install.Goal(n.Goal))
+}
