@@ -47,12 +47,9 @@ func (rc *reconciler) continueUpgrade(l *leading, r *requestedUpgrade) error {
 		}
 	}
 	switch {
-	case !r.waitsOutProblems():
-	case r.inherited && awaitsCluster(request, plan):
-		return blockedPlan{plan}
 	case r.Automatic && request.Downgrade && !rc.rollouts.isRevert(rc.inventory.newestGeneration(), plan): // the target has changed since the comparison
 		return rc.dropNeedless(request)
-	case cluster.Admit(plan, request.Continue) != nil, !isUrgent(plan) && rc.queue.blockedUpgrades()[request.Cluster] != "" && stillBlocked(plan):
+	case r.waitsOutProblems() && rc.isBlocked(r, request, plan):
 		return blockedPlan{plan}
 	case r.Automatic && isNeedlessDefrag(request, plan):
 		return rc.dropNeedless(request)
@@ -79,6 +76,15 @@ func (rc *reconciler) nextRequestOrCure(ctx context.Context, r *requestedUpgrade
 	defer rc.queue.mu.Unlock()
 	r.Request = cure
 	return cure, nil
+}
+
+// isBlocked reports whether a plan must wait for the end of a problem.
+func (rc *reconciler) isBlocked(r *requestedUpgrade, request web.UpgradeRequest, plan upgrade.Plan) bool {
+	if cluster.Admit(plan, request.Continue) != nil || r.inherited && awaitsCluster(request, plan) {
+		return true
+	}
+	wasBlocked := rc.queue.blockedUpgrades()[request.Cluster] != ""
+	return wasBlocked && !isUrgent(plan) && stillBlocked(plan)
 }
 
 // awaitsCluster reports whether a rollout that was interrupted would only fail its node, as while the cluster starts after a power

@@ -139,6 +139,12 @@ func (ro *rolloutRunner) cleanUp(ctx context.Context, g source.Generation, name 
 	if done.Ended != "" && run.findPreemptedBy(run.ID) != "" { // that rollout is back, and its nodes are its own
 		return done, nil
 	}
+	err = ro.uncordon(ctx, u, run, all, &done)
+	return done, err
+}
+
+// uncordon adds to a cleanup which nodes it has uncordoned, and why others stay cordoned.
+func (ro *rolloutRunner) uncordon(ctx context.Context, u withdrawer, run storedRun, all bool, done *web.Cleanup) error {
 	result, err := u.Uncordon(ctx, all)
 	for _, n := range result.Nodes {
 		done.Uncordoned = append(done.Uncordoned, n.Node)
@@ -147,10 +153,10 @@ func (ro *rolloutRunner) cleanUp(ctx context.Context, g source.Generation, name 
 		done.Cordoned = append(done.Cordoned, web.Obstacle{Code: string(f.Code), Nodes: []string{f.Node}, Text: f.Node + ": " + f.Text, Hint: f.Hint})
 	}
 	if len(done.Uncordoned) > 0 {
-		ro.events.announce(name, run.ID, lifecycle.Pending, "uncordoned "+strings.Join(done.Uncordoned, ", "), nil)
-		ro.queue.retryAfterUncordon(name)
+		ro.events.announce(run.Cluster, run.ID, lifecycle.Pending, "uncordoned "+strings.Join(done.Uncordoned, ", "), nil)
+		ro.queue.retryAfterUncordon(run.Cluster)
 	}
-	return done, err
+	return err
 }
 
 // withdrawerOf returns nil for a Host that has none.

@@ -121,7 +121,7 @@ const (
 	CodeHookFailed        Code = "hook-failed"                // a custom hook failed
 	CodeSnapshot          Code = "snapshot-failed"            // the etcd snapshot failed, or its storage is full or unreachable, so no control plane is changed
 	CodeNoSnapshot        Code = "no-snapshot"                // --no-snapshot has waived the etcd snapshot
-	CodeUnfinished        Code = "upgrade-unfinished"         // a rollout of another kind or to another target is unfinished
+	CodeUnfinished        Code = "upgrade-unfinished"         // a rollout of another kind or to another target is unfinished. This is only a note if a config change goes before it
 	CodeBusy              Code = "busy"                       // another job of this daemon is working on the cluster
 	CodeStillExcluded     Code = "still-excluded"             // the unfinished rollout excludes some nodes, and continuing it cannot add them
 	CodeNeedsUncordon     Code = "needs-uncordon"             // the unfinished rollout has cordoned the node, and cannot uncordon it with `--no-drain`
