@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/internal/testutil/kubeapps"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -269,4 +270,48 @@ func TestI24ResumeLetsTheDaemonInstallANewNodeAndThenContinuesTheRollout(t *test
 	s.provision("resume", "--yes").says(t, exitDone, "1 rebooted")
 	s.untilReady()
 	s.allRun(before)
+}
+
+func TestI24ADaemonTakesARevertAndTheRemovalOfADeadNodeBeforeAFailedReboot(t *testing.T) {
+	t.Parallel()
+	s := newGitSite(t, fleet.Config{Clusters: oneAndTwoWorkers}, "  autoConfigure: true\n", "")
+	s.Kubernetes("prod").StopKubelet("node-02")
+	if err := s.Kubernetes("prod").AddPod(t.Context(), kubeapi.Pod{Namespace: "default", Name: "stuck", Node: "node-02"}); err != nil {
+		t.Fatal(err)
+	}
+	s.provision("reboot", "--drain-timeout", "5s", "--evict-bare-pods", "--yes").says(t, exitFailed, string(upgrade.VerdictDrain))
+	s.Kubernetes("prod").StartKubelet("node-02")
+
+	put(t, s.Fleet, "p.yaml", labelPatch)
+	s.push()
+	s.d.until("the config", func() bool { return wasConfigured(s.machine("node-01")) })
+	s.d.untilCondition("failed again", func(c web.Condition) bool { return c.Has(web.BlockerRolloutFailed) && c.Running == "" })
+	s.wantCordoned("node-02")
+
+	s.kill("node-03")
+	s.remove("node-03", "--dead", "--yes").says(t, exitDone)
+	s.deleteNodeFile("node-03")
+	s.push()
+	s.provision("resume").says(t, exitDone, "2 rebooted")
+	s.untilReady()
+	s.wantCordoned()
+}
+
+func TestAConfigChangeBesideAStoppedRolloutReportsItsNodesThroughADaemon(t *testing.T) {
+	t.Parallel()
+	s := newGitSite(t, fleet.Config{Clusters: oneAndOne}, "", "")
+	open := s.closeGate()
+	order, _ := startTalking(t, "reboot", "--config", s.ConfigFile(), "--cluster", "prod", "--node", "node-02", "--yes", "-o", "json")
+	order.await("the first turn", reaches("Gated", ""))
+	s.provision("stop").says(t, exitDone)
+	open()
+
+	put(t, s.Fleet, "p.yaml", labelPatch)
+	s.push()
+	s.provision("config", "apply", "--yes").says(t, exitDone, "2 changed, 0 failed")
+	if c := shownCondition(t, s.Fleet); !c.Has(web.BlockerRolloutStopped) {
+		t.Errorf("the condition is %+v", c)
+	}
+	s.provision("resume").says(t, exitDone, "1 rebooted")
+	s.untilReady()
 }
