@@ -108,7 +108,8 @@ e2e-cluster: deps-cluster ## Install, change and upgrade clusters of real Talos 
 e2e-vm: deps-vm ## Install, upgrade, roll back and wipe real Talos on a machine in QEMU (root; two idle cores)
 	$(STATIC) E2E=required CLUSTER=vm go test $(GOTEST) -timeout 240m -v -run TestAVirtualMachine $(TESTFLAGS) ./e2e/cluster
 
-chaos: deps ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make, and as many stops of a daemon
+chaos: deps ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make, as many stops of a daemon, and as many bad days of a simulated operator
+	$(STATIC) E2E=required WORLD_SEEDS='$(or $(WORLDS),1-100)' go test -count=1 -timeout 120m -parallel 8 -v ./e2e/operator
 	$(STATIC) CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos
 	$(STATIC) CHAOS_SEEDS=all MODEL_SEEDS=2000 go test -count=1 -timeout 180m -run 'TestNeverLosesQuorum|TestI17' ./provisioner/upgrade
 	$(STATIC) E2E=required JOB_POINTS=all go test -count=1 -timeout 600m -parallel 4 -run TestI29AnInterruptedJob ./e2e/cli

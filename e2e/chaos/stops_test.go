@@ -1,7 +1,6 @@
 package chaos_test
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/e2e/needs"
 )
 
@@ -28,7 +28,7 @@ func TestWorldsInWhichAStopMustLast(t *testing.T) {
 	needs.E2E(t, "watches a daemon for ten seconds")
 	t.Parallel()
 	p := findProgram(t)
-	for _, seed := range parseSeeds(t, cmp.Or(os.Getenv("WORLD_SEEDS"), fewStops)) {
+	for _, seed := range undertest.ReadWorldSeeds(t, fewStops) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			d := newDice(seed, 4)

@@ -1,17 +1,15 @@
 package chaos_test
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/e2e/programs"
 )
 
 // fewWorlds are the seeds of make e2e. They have files without ip, exchanged BMC addresses, a backup
@@ -46,7 +44,7 @@ func TestWorldsThatTheProgramDidNotMake(t *testing.T) {
 			t.Error("every reinstallation was refused")
 		}
 	})
-	for _, seed := range parseSeeds(t, cmp.Or(os.Getenv("WORLD_SEEDS"), fewWorlds)) {
+	for _, seed := range undertest.ReadWorldSeeds(t, fewWorlds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			live(t, p, drawStory(seed), func(v verb, status int) {
@@ -102,32 +100,10 @@ func (s step) String() string {
 
 func findProgram(t *testing.T) program {
 	t.Helper()
-	path := os.Getenv("WORLD_PROGRAM")
-	if path == "" {
-		var err error
-		if path, err = programs.Plain("provision"); err != nil {
-			t.Fatal(err)
-		}
-	}
+	path := undertest.FindWorldProgram(t)
 	help, err := exec.CommandContext(t.Context(), path, "plan", "--help").Output()
 	if err != nil {
 		t.Fatalf("%s plan --help: %v", path, err)
 	}
 	return program{path: path, asksFirst: strings.Contains(string(help), "--wipe-volumes"), drains: strings.Contains(string(help), "--no-drain")}
-}
-
-func parseSeeds(t *testing.T, text string) (seeds []uint64) {
-	t.Helper()
-	for field := range strings.FieldsSeq(text) {
-		from, to, _ := strings.Cut(field, "-")
-		first, errFirst := strconv.ParseUint(from, 10, 32)
-		last, errLast := strconv.ParseUint(cmp.Or(to, from), 10, 32)
-		if errFirst != nil || errLast != nil {
-			t.Fatalf("%q is neither a seed nor a range such as 1-100", field)
-		}
-		for seed := first; seed <= last; seed++ {
-			seeds = append(seeds, seed)
-		}
-	}
-	return seeds
 }

@@ -44,6 +44,7 @@ var rules = []rule{
 	{match: re(`go install \./cmd/\.\.\.`), way: elsewhere, by: "TestTheDemoProvisionsTwelveNodes"},
 	{match: re(`provision dashboard( --read-only)?`), way: elsewhere, by: "TestTheDashboardIsOpenedByALink"},
 	{match: re(`(?:E2E=required )?go test (?:-count=1 -v )?-run (Test\w+)(?:\[A-Z\])? .*`), way: elsewhere, by: "$1"},
+	{page: "docs/contributing/testing.md", match: re(`WORLD_SEEDS=.* -run (Test\w+) .*`), way: elsewhere, by: "$1"},
 	{page: "docs/contributing/recipes.md", match: re(`\w+=\w+ go test .*-run (Test\w+) .*`), way: elsewhere, by: "$1"},
 	{page: "docs/contributing/recipes.md", match: re(`go test \./bmc/redfishtest \./bmc`), way: elsewhere, by: "TestSerialsOfOtherProfiles"},
 	{page: "docs/contributing/recipes.md", match: re(`go test \./e2e/internal/contract`), way: elsewhere, by: "TestTheEmulatorKeepsTheContractOfTalos"},

@@ -13,9 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
@@ -173,7 +172,7 @@ func (w *world) shell(line string, extra ...string) result {
 	bash.Env = append([]string{
 		"PATH=" + filepath.Join(w.dir, "path") + ":/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8", "STOOD_IN=" + stood, "TERM=dumb",
 	}, extra...)
-	terminal, person := w.terminal()
+	terminal, person := undertest.OpenAgreeingTerminal(w.t)
 	defer func() { _, _ = terminal.Close(), person.Close() }()
 	// The output goes to a file, because a process in the background would keep a pipe open.
 	output, err := os.Create(out)
@@ -191,29 +190,6 @@ func (w *world) shell(line string, extra ...string) result {
 	text, _ := os.ReadFile(out)
 	log, _ := os.ReadFile(stood)
 	return result{status: bash.ProcessState.ExitCode(), out: string(text), stood: strings.Split(strings.TrimSpace(string(bytes.TrimSpace(log))), "\n")}
-}
-
-// terminal returns a terminal at which "yes" has been typed already, and the person's end of it.
-func (w *world) terminal() (terminal, person *os.File) {
-	w.t.Helper()
-	person, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	number, err := unix.IoctlGetInt(int(person.Fd()), unix.TIOCGPTN)
-	if err == nil {
-		err = unix.IoctlSetPointerInt(int(person.Fd()), unix.TIOCSPTLCK, 0)
-	}
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	if terminal, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0); err != nil {
-		w.t.Fatal(err)
-	}
-	if _, err := person.WriteString("yes\nyes\nyes\n"); err != nil {
-		w.t.Fatal(err)
-	}
-	return terminal, person
 }
 
 // program returns the path of provision or fleetsim.

@@ -106,6 +106,8 @@ type Obstacle struct {
 	// Text says what was found, and begins with the first nodes. Hint is the remedy.
 	Text string `json:"text"`
 	Hint string `json:"hint,omitempty"`
+	// LeavesOut means that it only keeps its Nodes out of the rollout, which goes ahead on the others.
+	LeavesOut bool `json:"leavesOut,omitempty"`
 }
 
 // RolloutNode is a node that differs from the inventory.

@@ -46,6 +46,8 @@ type Condition struct {
 	Blockers []Blocker `json:"blockers,omitempty"`
 	// Next is the command of the first blocker.
 	Next string `json:"next,omitempty"`
+	// Work is what the nodes need to be as the inventory asks. A Ready cluster has none.
+	Work []NodeWork `json:"work,omitempty"`
 }
 
 // Blocker is one thing that keeps a cluster from being Ready until an operator acts.

@@ -1,0 +1,55 @@
+package operator_test
+
+import "testing"
+
+// knownDays are stories that have gone wrong, and that the seeds draw too rarely.
+var knownDays = map[string]story{
+	"a freed server replaces a dead control plane": {hasDaemon: true, events: []event{
+		{kind: removeNode, nodes: []string{"node-05"}, until: atRest},
+		{kind: deadServer, nodes: []string{"node-02"}, variant: true},
+	}},
+	"a version is merged during a freeze while a worker is held": {hasDaemon: true, events: []event{
+		{kind: hold, nodes: []string{"node-04"}, variant: true, until: atRest},
+		{kind: newVersion, variant: true},
+	}},
+	"one of two reinstalled workers has a silent BMC": {hasDaemon: true, repeats: true, events: []event{
+		{kind: silentBMC, nodes: []string{"node-05"}, until: atRest},
+		{kind: reinstall, nodes: workers},
+	}},
+	"one of two reinstalled workers is held": {events: []event{
+		{kind: hold, nodes: []string{"node-05"}, until: atRest},
+		{kind: reinstall, nodes: workers},
+	}},
+	"the daemon installs a control plane whose reinstallation has failed on its new disk": {hasDaemon: true, pinsDisks: true, events: []event{
+		{kind: swappedDisk, nodes: []string{"node-03"}, variant: true},
+	}},
+	"a control plane dies while the workers are upgraded": {hasDaemon: true, events: []event{
+		{kind: newVersion, until: atBoot, pauseAt: "node-04"},
+		{kind: deadServer, nodes: []string{"node-02"}},
+	}},
+	"a control plane is off and the state is empty": {events: []event{
+		{kind: powerLoss, nodes: []string{"node-02"}, until: atRest},
+		{kind: emptyState},
+	}},
+	"the site loses its power during an ordered reboot": {hasDaemon: true, events: []event{
+		{kind: reboot, until: atBoot, pauseAt: "node-04"},
+		{kind: siteOutage, variant: true},
+	}},
+	"the file of a worker moves to another cluster": {hasDaemon: true, events: []event{
+		{kind: moveNode, nodes: []string{"node-05"}},
+	}},
+}
+
+func TestASimulatedOperatorGetsThroughKnownBadDays(t *testing.T) {
+	program := prepareDays(t)
+
+	for name, s := range knownDays {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			if result := liveDay(t, program, s); !result.isReady {
+				t.Errorf("the cluster is not Ready after %d steps", result.steps)
+			}
+		})
+	}
+}
