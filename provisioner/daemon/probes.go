@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/probe"
@@ -55,7 +56,7 @@ func (pr *prober) probeNodes(l *leading) error {
 	}
 	p := &probe.Prober{Store: pr.opts.Store, Site: pr.opts.Site, Elsewhere: pr.ofAnotherSite, Working: pr.working, Tell: pr.tellHealth}
 	p.Publish = func(health map[string]web.NodeHealth, clusters []web.ClusterHealth) {
-		l.swept.Store(&sweep{health, clusters, time.Now()})
+		pr.compareRecovered(l.swept.Swap(&sweep{health, clusters, time.Now()}), health)
 		if err := pr.open.settleHealthy(health, pr.jobs.isBusy); err != nil {
 			pr.opts.Log.Warn("the open installations could not be compared with the health of their nodes", "error", err)
 		}
@@ -120,10 +121,32 @@ func (pr *prober) tellHealth(e store.Event) error {
 	}
 	pr.opts.Log.Warn("health changed", "of", e.Subject(), "health", e.Health, "reason", e.Error)
 	pr.events.wakeReaders()
-	if e.Health == string(lifecycle.Healthy) {
-		pr.comparisons.compareSoon(e.Cluster) // the last comparison may lack the node
-	}
 	return nil
+}
+
+// compareRecovered makes a comparison due for each cluster with a node that has become healthy, because the last one may lack
+// it. An event would not do: there is none for a site that was off as a whole. previous is nil after the first sweep.
+func (pr *prober) compareRecovered(previous *sweep, health map[string]web.NodeHealth) {
+	comparisons := pr.comparisons.listComparisons()
+	due := map[string]bool{}
+
+	for id, now := range health {
+		cluster, _, _ := strings.Cut(id, "/")
+
+		mayLackNode := len(comparisons[cluster].Unknown) > 0
+		if previous != nil {
+			before, wasListed := previous.health[id]
+			mayLackNode = wasListed && before.Status != lifecycle.Healthy && before.Status != lifecycle.Progressing
+		}
+
+		if now.Status == lifecycle.Healthy && mayLackNode {
+			due[cluster] = true
+		}
+	}
+
+	for cluster := range due {
+		pr.comparisons.compareSoon(cluster)
+	}
 }
 
 // interruptedGrace is how long a node counts as worked on after its job has lost its process. A restarted daemon
