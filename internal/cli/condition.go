@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -61,6 +62,7 @@ func conditionList(c web.Condition) risk {
 			list.lines = append(list.lines, hintPrefix+b.Hint)
 		}
 	}
+	list.lines = append(list.lines, backlog.DescribeDaemonWork(c.Work)...)
 	if c.Next != "" {
 		list.lines = append(list.lines, strings.Split("next: "+c.Next, "\n")...)
 	}
@@ -154,7 +156,8 @@ func omitObstacles(c web.Condition, rollouts []web.Rollout) web.Condition {
 	for _, r := range rollouts {
 		for _, o := range r.Findings {
 			c.Blockers = slices.DeleteFunc(c.Blockers, func(b web.Blocker) bool {
-				return b.Code == web.BlockerRolloutBlocked && b.Reason == o.Code && strings.HasSuffix(b.Message, o.Text)
+				isObstacle := b.Code == web.BlockerRolloutBlocked || b.Code == web.BlockerOutOfSync
+				return isObstacle && b.Reason == o.Code && strings.HasSuffix(b.Message, o.Text)
 			})
 		}
 	}

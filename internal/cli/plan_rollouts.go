@@ -93,8 +93,12 @@ func rolloutLists(p wholePlan) []risk {
 		if !r.Opens.IsZero() {
 			lines = append(lines, "the next maintenance window opens at "+whenOpens(r.Opens))
 		}
-		for _, o := range r.Obstacles {
-			lines = append(lines, "BLOCKED: "+o)
+		for i, o := range r.Obstacles {
+			label := "BLOCKED: "
+			if i < len(r.Findings) && r.Findings[i].LeavesOut { // an older daemon has no findings
+				label = "left out: "
+			}
+			lines = append(lines, label+o)
 		}
 		lists = append(lists, risk{heading: rolloutHeading(p, r), lines: lines})
 	}

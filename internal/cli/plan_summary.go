@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -24,7 +25,7 @@ func rolloutHeading(p wholePlan, r web.Rollout) string {
 	switch {
 	case slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return o.Code == string(upgrade.CodeNeverReady) }): // its hint has the command
 		return heading
-	case r.Automatic && p.Inventory.Daemon && slices.ContainsFunc(r.Findings, needsOperator):
+	case r.Automatic && p.Inventory.Daemon && backlog.NeedsConsent(r):
 		return heading
 	case r.Automatic && p.Inventory.Daemon:
 		return heading + " (the daemon rolls this out)"
@@ -32,11 +33,6 @@ func rolloutHeading(p wholePlan, r web.Rollout) string {
 		return heading
 	}
 	return fmt.Sprintf("%s (provision %s --cluster %s)", heading, strings.TrimSpace(kind.Command+" "+kind.FromInventory), p.Cluster)
-}
-
-// needsOperator reports whether a finding keeps the daemon from ever starting the rollout.
-func needsOperator(o web.Obstacle) bool {
-	return o.Code == string(upgrade.CodeConfigBreaking) || o.Code == string(upgrade.CodeDowngrade)
 }
 
 // uncomparedNodes says which secrets the nodes of a plan lack.
@@ -50,15 +46,25 @@ func uncomparedNodes(p install.Plan) []string {
 // "no changes" only if everything was compared (I14).
 func planSummary(p wholePlan) string {
 	upgrading, configuring, reboots, minutes, blocked := map[string]bool{}, map[string]bool{}, 0, 0, 0
+	leftOut := map[string]bool{}
 	for _, r := range p.Rollouts {
 		changing := upgrading
 		if rollout.Of(r.Kind).Configures {
 			changing = configuring
 		}
 		for _, n := range r.Nodes {
-			changing[n.Node] = true
+			if backlog.IsLeftOut(r, n.Node) {
+				leftOut[n.Node] = true
+			} else {
+				changing[n.Node] = true
+			}
 		}
-		reboots, minutes, blocked = reboots+r.Reboots, minutes+r.EstimatedMinutes, blocked+min(len(r.Obstacles), 1)
+
+		reboots += r.Reboots
+		minutes += r.EstimatedMinutes
+		if backlog.IsBlocked(r) || len(r.Obstacles) > len(r.Findings) { // an older daemon has no findings
+			blocked++
+		}
 	}
 	nodes := func(holds func(install.PlanNode) bool) int {
 		return len(slices.DeleteFunc(slices.Clone(p.Nodes), func(n install.PlanNode) bool { return !holds(n) }))
@@ -94,6 +100,7 @@ func planSummary(p wholePlan) string {
 		{p.Count(install.ActionHold), "node", "held for safety"},
 		{len(stepLines(p.Plan, install.StepFail)), "bootstrap step", "blocked"},
 		{blocked, "rollout", "blocked"},
+		{len(leftOut), "node", "left out"},
 		{uncompared, "node", "not compared"},
 	} {
 		if part.count > 0 {

@@ -3,6 +3,7 @@ package source
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -28,6 +29,18 @@ type Generation struct {
 	Restored bool
 
 	checkout string // the folder with all files of the commit
+}
+
+// Locate returns the path of a node's file as its operator knows it: from the root of the repository, or else on this host.
+func (g Generation) Locate(n inventory.Node) string {
+	file := filepath.Join(g.Folder, n.File)
+
+	inRepository, err := filepath.Rel(g.checkout, file)
+	if g.Commit == nil || err != nil {
+		return file
+	}
+
+	return inRepository
 }
 
 // Pin keeps the files of the generation until release is called, also after Keep newer generations.

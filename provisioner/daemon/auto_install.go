@@ -4,10 +4,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/install"
@@ -52,8 +53,8 @@ func (in *installer) autoInstall(l *leading) {
 	}
 }
 
-// installNew starts runs for the new nodes of a generation. It returns false if a node has no mark yet,
-// because it waits for another run of its cluster, or for its images.
+// installNew starts runs for the nodes that commits ask for. It returns false while one of them has no mark yet, because it
+// waits, or because its run needs its images first.
 func (in *installer) installNew(l *leading, settings Settings, g source.Generation) (done bool, err error) {
 	changes, err := in.findChanges(settings, g)
 	if err == nil {
@@ -65,27 +66,38 @@ func (in *installer) installNew(l *leading, settings Settings, g source.Generati
 	if err != nil {
 		return false, err
 	}
-	for cluster, nodes := range changes.install {
-		waits, err := in.mustWait(cluster)
-		if err == nil && !waits {
-			err = in.install(l, settings, g.Tree, cluster, nodes)
-		}
+
+	for cluster, requested := range changes.requested {
+		facts, err := in.describeCluster(cluster)
 		if err != nil {
 			return false, err
 		}
+
+		facts.Nodes = requested
+		due := backlog.ListDaemonNodes(facts)
+		nodes := slices.DeleteFunc(nodesIn(g, cluster), func(n inventory.Node) bool { return !slices.Contains(due, n.Name) })
+		if len(nodes) == 0 {
+			continue
+		}
+
+		if err := in.install(l, settings, g.Tree, cluster, nodes); err != nil {
+			return false, err
+		}
 	}
-	return len(changes.install) == 0, nil
+
+	return len(changes.requested) == 0, nil
 }
 
 // changes are the differences between a generation and the state.
 type changes struct {
 	marks    map[string]string
-	machines []store.Machine             // the new ones
-	install  map[string][]inventory.Node // the nodes to install, by cluster. Their run stores their marks.
+	machines []store.Machine // the new ones
+	// requested has the nodes whose installation a commit asks for, by cluster. Their run stores their marks.
+	requested map[string][]backlog.Node
 }
 
 func (in *installer) findChanges(settings Settings, g source.Generation) (changes, error) {
-	found := changes{marks: map[string]string{}, install: map[string][]inventory.Node{}}
+	found := changes{marks: map[string]string{}, requested: map[string][]backlog.Node{}}
 	marks, err := in.opts.Store.Marks()
 	if err != nil {
 		return found, err
@@ -97,13 +109,20 @@ func (in *installer) findChanges(settings Settings, g source.Generation) (change
 	if err != nil {
 		return found, err
 	}
-	_, begun := marks[in.baseline()]
-	if !begun {
+	if _, begun := marks[in.baseline()]; !begun {
 		found.marks[in.baseline()] = g.ID
 	}
+
+	// To delete the file of a removed node is like install: false, so a new file for its machine installs it.
+	for _, m := range known.Unlisted(g.Tree.Nodes) {
+		if !m.Removed.IsZero() && marks[m.ID] != markOff {
+			found.marks[m.ID] = markOff
+		}
+	}
+
 	for i, m := range known.FindAll(g.Tree.Nodes) {
 		n := g.Tree.Nodes[i]
-		if in.opts.Site != "" && n.Labels[install.SiteLabel] != in.opts.Site {
+		if in.ofAnotherSite(n) {
 			continue
 		}
 		if err := m.RenameHold(in.opts.Store); err != nil {
@@ -112,11 +131,14 @@ func (in *installer) findChanges(settings Settings, g source.Generation) (change
 		if m.New && len(m.Maybe) == 0 {
 			found.machines = append(found.machines, m.Machine)
 		}
-		before, marked := previousMark(marks, m, n)
-		switch mark := markOf(n); {
-		case marked && before == mark && marks[markName(m)] == mark, before == markUnfinished+mark:
-		case begun && settings.AutoInstall && n.Install && before != mark && in.shouldInstall(m, before, marked):
-			found.install[n.Cluster] = append(found.install[n.Cluster], n)
+
+		mark := markOf(n)
+		before, _ := previousMark(marks, m, n)
+
+		switch {
+		case marks[markName(m)] == mark, before == markUnfinished+mark:
+		case settings.AutoInstall && in.isRequested(marks, m, n):
+			found.requested[n.Cluster] = append(found.requested[n.Cluster], describeNode(n, m, true))
 		default:
 			found.marks[markName(m)] = mark
 		}
@@ -133,21 +155,6 @@ func markName(m machines.Found) string {
 	return m.ID
 }
 
-// mustWait reports whether the cluster is suspended, or another job comes first. A person may have stopped
-// it, or a command may have left it unfinished. Then a person must continue it.
-func (in *installer) mustWait(cluster string) (bool, error) {
-	if in.jobs.isBusy(cluster) || in.backoffs.pauses(cluster) {
-		return true, nil
-	}
-	if err := in.suspender.refuseSuspended(cluster); errors.Is(err, errSuspended) {
-		return true, nil
-	} else if err != nil {
-		return true, err
-	}
-	_, unfinished, err := in.opts.Store.UnfinishedRun(cluster, in.opts.Site)
-	return unfinished, err
-}
-
 // previousMark returns the mark of a machine, or of one that it may be. A state from schema 3 has it
 // under the name of the node.
 func previousMark(marks map[string]string, m machines.Found, n inventory.Node) (mark string, marked bool) {
@@ -159,10 +166,17 @@ func previousMark(marks map[string]string, m machines.Found, n inventory.Node) (
 	return "", false
 }
 
-// shouldInstall decides whether to install a node with install: true without a request. The machine must
+// isRequested reports whether a commit after the first inventory asks for the installation of a node. The machine must
 // be new, or the inventory did not want it installed before. It may also have failed before it got a
 // machine config, or have lacked a value, if its entry in the inventory has changed since.
-func (in *installer) shouldInstall(m machines.Found, before string, marked bool) bool {
+func (in *installer) isRequested(marks map[string]string, m machines.Found, n inventory.Node) bool {
+	_, begun := marks[in.baseline()]
+	before, marked := previousMark(marks, m, n)
+	wasTried := strings.TrimPrefix(before, markUnfinished) == markOf(n)
+	if !begun || !n.Install || wasTried {
+		return false
+	}
+
 	if !marked || before == markOff {
 		return true
 	}

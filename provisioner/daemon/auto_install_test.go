@@ -162,7 +162,11 @@ func TestI2OnlyAFailedNodeWithoutAConfigIsTriedAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := d.installer.shouldInstall(m, test.before, test.before != ""); got != test.wants {
+		marks := map[string]string{d.installer.baseline(): "first"}
+		if test.before != "" {
+			marks[markName(m)] = test.before
+		}
+		if got := d.installer.isRequested(marks, m, n); got != test.wants {
 			t.Errorf("%s: wants %t, want %t", test.name, got, test.wants)
 		}
 	}

@@ -29,7 +29,11 @@ func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Conditio
 	if err != nil {
 		return nil, err
 	}
-	all, err := condition.Read(ctx, d, records, names, time.Now())
+	backlogs, err := d.readBacklogs(names)
+	if err != nil {
+		return nil, err
+	}
+	all, err := condition.Read(ctx, d, condition.Stored{Records: records, Backlogs: backlogs}, names, time.Now())
 	for i := range all {
 		if d.own { // it has only just begun to look, so it cannot date a blocker
 			err = errors.Join(err, d.adviseWithdrawn(&all[i]))

@@ -10,8 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -129,7 +130,8 @@ func (rc *reconciler) compare(ctx context.Context, name string) error {
 	if err == nil {
 		err = rc.rollouts.endWithdrawn(ctx, g, name)
 	}
-	_, candidates := rc.differences(ctx, g, name)
+	compared, candidates := rc.differences(ctx, g, name)
+	rc.queue.retryIfCleared(compared)
 	if err != nil || !settings.AutoUpgrade && !settings.AutoConfigure && !settings.AutoDefrag {
 		return err
 	}
@@ -193,7 +195,7 @@ func nextDifference(candidates []candidate) (next web.UpgradeRequest, found bool
 		case c.err != nil:
 			failure = cmp.Or(failure, c.err)
 		case len(c.plan.Differing()) == 0:
-		case len(c.plan.Blocked()) == 0 && c.plan.Has(upgrade.ActionUpgrade):
+		case len(backlog.ListProceeding(cluster.Summary(c.plan))) > 0:
 			return c.request, true, nil
 		case !found:
 			next, found = c.request, true

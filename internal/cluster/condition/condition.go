@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/util/wording"
@@ -31,6 +32,8 @@ type Facts struct {
 	Rotation *record.Rotation
 	// Record has only those of its open jobs that no process works on.
 	Record record.Cluster
+	// Backlog has the nodes with install: true that are not known as members.
+	Backlog backlog.Cluster
 }
 
 // kinds has every kind of blocker, in the order in which they should be cleared.
@@ -59,12 +62,14 @@ var kinds = []struct {
 	{web.BlockerBackup, web.ConditionDegraded, failingBackup},
 	{web.BlockerSettings, web.ConditionDegraded, outdatedSettings},
 	{web.BlockerOutOfSync, web.ConditionOutOfSync, manualRollouts},
-	{web.BlockerUnmanaged, web.ConditionOutOfSync, unmanagedMembers},
+	{web.BlockerOutOfSync, web.ConditionOutOfSync, leftOutNodes},
+	{web.BlockerUnmanaged, web.ConditionOutOfSync, unmanagedMembers}, // it may have the machine or the name of a new node
+	{web.BlockerOutOfSync, web.ConditionOutOfSync, uninstalledNodes},
 }
 
 // Of returns the condition of a cluster.
 func Of(f Facts) web.Condition {
-	c := web.Condition{Cluster: f.Cluster}
+	c := web.Condition{Cluster: f.Cluster, Work: f.listWork()}
 	if f.Inventory.Commit != nil {
 		c.Commit = f.Inventory.Commit.Hash
 	}
@@ -91,19 +96,21 @@ func Of(f Facts) web.Condition {
 	return c
 }
 
-// running describes the job that is active, or else the rollout that the daemon is going to start.
+// running describes the job that is active, or else the one that the daemon is going to start.
 func (f Facts) running() (text string, since time.Time) {
 	switch u, job := f.Rollout, f.activeJob(); {
 	case u.Active:
 		return prefixed("the "+f.rolloutTitle()+" is running", u.Progress.String()), u.Started
 	case job.ID != "":
 		return "the " + job.What() + " " + job.ID + " is running", job.Started
-	case len(f.Suspensions) > 0, u.Blocked != "", f.Rollout.IsStopped():
+	case f.hasDaemonWork(isInstall):
+		return "the daemon is about to start an installation", time.Time{}
+	case f.findRolloutPause() != "", u.Blocked != "":
 	case u.Waits != "" && u.Until.IsZero():
 		return "a rollout is waiting for " + u.Waits, time.Time{}
 	case u.Waits != "":
 		return "a rollout is waiting for " + u.Waits + ", until " + u.Until.UTC().Format("2006-01-02 15:04 MST"), time.Time{}
-	case slices.ContainsFunc(f.rollouts(), func(r web.Rollout) bool { return r.Automatic && len(r.Findings) == 0 }):
+	case f.hasDaemonWork(isRollout):
 		return "the daemon is about to start a rollout", time.Time{}
 	}
 	return "", time.Time{}
@@ -164,6 +171,10 @@ func (f Facts) unknown() string {
 		return "it is healthy, and has not been compared with the latest inventory yet"
 	case len(f.Comparison.Unknown) > 0:
 		return "it is healthy, but was not fully compared: " + f.Comparison.Unknown[0]
+	case len(f.Backlog.ListUnknown()) > 0:
+		return "it is healthy, but " + wording.FoldNames(f.Backlog.ListUnknown()) + " has not been probed yet"
+	case len(f.listWork()) > 0:
+		return "it is healthy, and not all nodes are installed yet"
 	}
 	return ""
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/internal/cluster/condition"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory"
@@ -35,6 +36,11 @@ func failed(f *condition.Facts) {
 func needs(r web.Rollout) func(*condition.Facts) {
 	r.Kind, r.Nodes = "talos", []web.RolloutNode{{Node: "n1"}}
 	return func(f *condition.Facts) { f.Comparison.Rollouts = []web.Rollout{r} }
+}
+
+func lacks(n backlog.Node) func(*condition.Facts) {
+	n.Name = "n1"
+	return func(f *condition.Facts) { f.Backlog = backlog.Cluster{AutoInstall: true, Nodes: []backlog.Node{n}} }
 }
 
 func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
@@ -146,6 +152,24 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 				f.Rotation = &record.Rotation{Pass: "use"}
 			},
 			summary{web.ConditionSuspended, []string{web.BlockerRolloutFailed, web.BlockerRotation, web.BlockerCordoned}, resume},
+		},
+		"a node that nothing installs": {
+			lacks(backlog.Node{Presence: backlog.Absent}),
+			summary{web.ConditionOutOfSync, []string{web.BlockerOutOfSync}, "provision install --cluster prod --node n1"},
+		},
+		"a node that the daemon installs": {lacks(backlog.Node{IsRequested: true}), summary{Status: web.ConditionProgressing}},
+		"a node that has not been probed": {lacks(backlog.Node{}), summary{Status: web.ConditionUnknown}},
+		"a removed node with its file": {
+			lacks(backlog.Node{Presence: backlog.Absent, IsRemoved: true, File: "nodes/prod/n1.yaml"}),
+			summary{web.ConditionOutOfSync, []string{web.BlockerOutOfSync}, "git pull --rebase && git rm nodes/prod/n1.yaml && git commit -m 'Remove n1' && git push"},
+		},
+		"a rollout that leaves out another node": {
+			needs(web.Rollout{Automatic: true, Findings: []web.Obstacle{{Code: "held", Nodes: []string{"n2"}, LeavesOut: true}}}),
+			summary{Status: web.ConditionProgressing},
+		},
+		"a rollout that leaves out its last node": {
+			needs(web.Rollout{Automatic: true, Findings: []web.Obstacle{{Code: "held", Nodes: []string{"n1"}, LeavesOut: true}}}),
+			summary{web.ConditionOutOfSync, []string{web.BlockerOutOfSync}, "provision release n1 --cluster prod"},
 		},
 		"an automatic rollout": {needs(web.Rollout{Automatic: true}), summary{Status: web.ConditionProgressing}},
 		"a canary version": {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/internal/cluster/probe"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
@@ -194,7 +195,7 @@ var acceptingFlags = map[upgrade.Code]string{upgrade.CodeDowngrade: "--downgrade
 // rolloutCommand returns the command that carries out a rollout, with the flags that its findings ask for.
 func (f Facts) rolloutCommand(r web.Rollout) string {
 	hasBegun := len(f.Rollout.Nodes) > 0 && f.Rollout.Finished.IsZero()
-	if hasBegun && f.Rollout.Blocked != "" && len(f.Rollout.Obstacles) == 0 { // no second one may start beside it
+	if hasBegun && f.Rollout.Blocked != "" { // no second one may start beside it
 		return f.continueCommand()
 	}
 	kind := rollout.Of(r.Kind)
@@ -216,29 +217,9 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 		// A flag only helps once the other obstacles are gone.
 		flagLength := func(o web.Obstacle) int { return len(acceptingFlags[upgrade.Code(o.Code)]) }
 		for _, o := range slices.SortedStableFunc(slices.Values(r.Findings), func(a, b web.Obstacle) int { return flagLength(a) - flagLength(b) }) {
-			b := web.Blocker{Reason: o.Code, Nodes: o.Nodes, Message: "the " + rollout.Of(r.Kind).Noun + " is blocked: " + o.Text, Hint: o.Hint, Command: f.rolloutCommand(r)}
-			switch upgrade.Code(o.Code) {
-			case upgrade.CodeHeld:
-				b.Hint = "wait until the machine may be changed again"
-				b.Command = advice.Release.Of(f.Cluster, o.Nodes...).String()
-			case upgrade.CodeNeverReady:
-				b.Command = advice.Install.Of(f.Cluster).String()
-			case upgrade.CodeConfigInvalid:
-				b.Command = "provision inventory validate"
-			case upgrade.CodeConfigBreaking: // its hint has the command that accepts the change, which nobody should run unseen
-				b.Command = advice.ConfigDiff.Of(f.Cluster).String()
-			case upgrade.CodeConfigUndone:
-				b.Command = rollout.ResumeCommand(f.Cluster)
-			case upgrade.CodeConfigForbidden:
-				if o.Hint == verdict.RotatedSecretsHint.For(advice.Subject{Cluster: f.Cluster}) {
-					b.Command = advice.Rotate.Of(f.Cluster).With("--from-cluster").String()
-				}
-			case upgrade.CodeDowngrade:
-				b.Hint = "only an operator may downgrade these nodes; or commit the version that they run"
-			default:
-			}
-			if o.Code != string(upgrade.CodeUnfinished) && !slices.ContainsFunc(found, func(told web.Blocker) bool { return told.Reason == o.Code }) {
-				found = append(found, b)
+			isTold := slices.ContainsFunc(found, func(told web.Blocker) bool { return told.Reason == o.Code })
+			if !o.LeavesOut && o.Code != string(upgrade.CodeUnfinished) && !isTold {
+				found = append(found, f.describeObstacle(r, o))
 			}
 		}
 	}
@@ -246,18 +227,47 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 		add(r)
 	}
 	if u := f.Rollout; u.Blocked != "" && len(found) == 0 && len(f.Suspensions) == 0 {
-		waiting := waitingRollout(u)
-		if len(waiting.Findings) == 0 {
-			waiting.Findings = []web.Obstacle{{Text: u.Blocked, Hint: "the daemon retries by itself"}}
-		}
-		add(waiting)
+		add(waitingRollout(u))
 	}
 	return found
+}
+
+func (f Facts) describeObstacle(r web.Rollout, o web.Obstacle) web.Blocker {
+	effect := " is blocked: "
+	if o.LeavesOut {
+		effect = " leaves out "
+	}
+
+	b := web.Blocker{Reason: o.Code, Nodes: o.Nodes, Message: "the " + rollout.Of(r.Kind).Noun + effect + o.Text, Hint: o.Hint, Command: f.rolloutCommand(r)}
+	switch upgrade.Code(o.Code) {
+	case upgrade.CodeHeld:
+		b.Hint = "wait until the machine may be changed again"
+		b.Command = advice.Release.Of(f.Cluster, o.Nodes...).String()
+	case upgrade.CodeNeverReady:
+		b.Command = advice.Install.Of(f.Cluster).String()
+	case upgrade.CodeConfigInvalid:
+		b.Command = "provision inventory validate"
+	case upgrade.CodeConfigBreaking: // its hint has the command that accepts the change, which nobody should run unseen
+		b.Command = advice.ConfigDiff.Of(f.Cluster).String()
+	case upgrade.CodeConfigUndone:
+		b.Command = rollout.ResumeCommand(f.Cluster)
+	case upgrade.CodeConfigForbidden:
+		if o.Hint == verdict.RotatedSecretsHint.For(advice.Subject{Cluster: f.Cluster}) {
+			b.Command = advice.Rotate.Of(f.Cluster).With("--from-cluster").String()
+		}
+	case upgrade.CodeDowngrade:
+		b.Hint = "only an operator may downgrade these nodes; or commit the version that they run"
+	default:
+	}
+	return b
 }
 
 // waitingRollout describes the rollout that the daemon has been asked for, and cannot start or continue.
 func waitingRollout(u web.UpgradeInfo) web.Rollout {
 	r := web.Rollout{Kind: u.Software, Findings: u.Obstacles}
+	if len(r.Findings) == 0 {
+		r.Findings = []web.Obstacle{{Text: u.Blocked, Hint: "the daemon retries by itself"}}
+	}
 	if u.Request != nil {
 		r.Kind, _ = u.Request.Kind() // a request for two kinds is never stored
 		r.Selection = u.Request.Nodes
@@ -267,12 +277,9 @@ func waitingRollout(u web.UpgradeInfo) web.Rollout {
 
 func manualRollouts(f Facts) (found []web.Blocker) {
 	for _, r := range f.rollouts() {
-		if r.Automatic || len(r.Findings) > 0 || f.Rollout.IsStopped() || f.Rollout.Waits != "" {
+		b := web.Blocker{Reason: r.Kind, Nodes: backlog.ListProceeding(r), Command: f.rolloutCommand(r)}
+		if r.Automatic || len(b.Nodes) == 0 || f.Rollout.IsStopped() || f.Rollout.Waits != "" {
 			continue
-		}
-		b := web.Blocker{Reason: r.Kind, Command: f.rolloutCommand(r)}
-		for _, n := range r.Nodes {
-			b.Nodes = append(b.Nodes, n.Node)
 		}
 		b.Message = wording.FoldNames(b.Nodes) + ": the " + title(web.UpgradeInfo{Software: r.Kind, Target: r.Target}) + " has not been started"
 		found = append(found, b)

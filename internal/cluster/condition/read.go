@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -26,9 +27,15 @@ type Source interface {
 	UnfinishedRotations(ctx context.Context) (map[string]*record.Rotation, error)
 }
 
+// Stored has what only a daemon can read, by cluster.
+type Stored struct {
+	Records  map[string]record.Cluster
+	Backlogs map[string]backlog.Cluster
+}
+
 // Read returns the conditions of some clusters. Without any names, it returns those that have a rollout, a suspension, a restore, a rotation
-// or an open job. records may be nil.
-func Read(ctx context.Context, src Source, records map[string]record.Cluster, clusters []string, now time.Time) ([]web.Condition, error) {
+// or an open job.
+func Read(ctx context.Context, src Source, stored Stored, clusters []string, now time.Time) ([]web.Condition, error) {
 	inventory, _ := src.Inventory(ctx) // the daemon of a command has none
 	upgrades, err := src.Upgrades(ctx)
 	jobs, errJobs := src.Jobs(ctx, "")
@@ -40,12 +47,13 @@ func Read(ctx context.Context, src Source, records map[string]record.Cluster, cl
 	verdicts, errVerdicts := src.ClusterHealths(ctx, "")
 	err = errors.Join(err, errJobs, errSuspended, errComparisons, errBackups, errRestores, errRotations, errVerdicts)
 	if len(clusters) == 0 {
-		clusters = namedIn(upgrades, suspended, restores, rotations, records)
+		clusters = namedIn(upgrades, suspended, restores, rotations, stored.Records)
 	}
 	all := make([]web.Condition, 0, len(clusters))
 	for _, name := range clusters {
 		f := Facts{
-			Cluster: name, Now: now, Inventory: inventory, Restores: restores, Rotation: rotations[name], Record: records[name],
+			Cluster: name, Now: now, Inventory: inventory, Restores: restores, Rotation: rotations[name],
+			Record: stored.Records[name], Backlog: stored.Backlogs[name],
 			Jobs:        slices.DeleteFunc(slices.Clone(jobs), func(j web.Job) bool { return j.Cluster != name }),
 			Suspensions: slices.DeleteFunc(slices.Clone(suspended), func(s web.Suspension) bool { return s.Cluster != name && s.Cluster != "" }),
 			Rollout:     first(upgrades, func(u web.UpgradeInfo) bool { return u.Cluster == name && u.Active }, func(u web.UpgradeInfo) bool { return u.Cluster == name }),

@@ -62,7 +62,10 @@ func obstacles(plan upgrade.Plan) []web.Obstacle {
 				nodes = append(nodes, o.Node)
 			}
 		}
-		all = append(all, web.Obstacle{Code: string(f.Code), Nodes: nodes, Text: strings.TrimPrefix(shorten(nodes)+": "+f.Text, ": "), Hint: f.Hint})
+		all = append(all, web.Obstacle{
+			Code: string(f.Code), Nodes: nodes, Text: strings.TrimPrefix(shorten(nodes)+": "+f.Text, ": "), Hint: f.Hint,
+			LeavesOut: f.Blocks == upgrade.ScopeNode,
+		})
 	}
 	return all
 }

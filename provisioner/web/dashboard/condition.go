@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/internal/cluster/condition"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -16,7 +17,7 @@ func readConditions(ctx context.Context, c controller, clusters []string, now ti
 	if c.conditions != nil {
 		return c.conditions.Conditions(ctx, "")
 	}
-	return condition.Read(ctx, c, nil, clusters, now)
+	return condition.Read(ctx, c, condition.Stored{}, clusters, now)
 }
 
 // clusterCondition is a condition whose commands lead to this daemon.
@@ -43,6 +44,9 @@ func (c clusterCondition) Outcome() outcome {
 	return outcome{cmp.Or(conditionGroups[c.Status], groupHeld), string(c.Status)}
 }
 
+// DaemonWork returns a line for each change that the daemon is going to make.
+func (c clusterCondition) DaemonWork() []string { return backlog.DescribeDaemonWork(c.Work) }
+
 // blockerKinds has the need for each blocker. Those that it lacks have the rows of their nodes, or are in the table of clusters.
 var blockerKinds = map[string]needKind{
 	web.BlockerRestore: needStopped, web.BlockerRejected: needRefused, web.BlockerRemoval: needStopped, web.BlockerRolloutFailed: needStopped,
@@ -55,6 +59,10 @@ func (l *needList) addBlockers(now *snapshot, c commands) {
 	for _, one := range now.conditions {
 		for _, b := range c.complete(one).Blockers {
 			kind, listed := blockerKinds[b.Code]
+			if b.Reason == backlog.KindInstall && b.Code == web.BlockerOutOfSync { // no row of a node has it
+				kind = needPerson
+				listed = true
+			}
 			if !listed || b.Reason == string(upgrade.CodeHeld) { // a hold has its own row
 				continue
 			}

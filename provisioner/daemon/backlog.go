@@ -1,0 +1,160 @@
+package daemon
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/internal/cluster/backlog"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// This file collects the facts from which package backlog decides about installations.
+
+// describeCluster returns the facts without any node.
+func (in *installer) describeCluster(cluster string) (backlog.Cluster, error) {
+	pause, err := in.findPause(cluster)
+
+	return backlog.Cluster{AutoInstall: in.settings.get().AutoInstall, InstallPause: pause}, err
+}
+
+// findPause says why the daemon starts no installation now. A job that a person has stopped, or that a command has left
+// unfinished, waits for a person.
+func (in *installer) findPause(cluster string) (reason string, err error) {
+	suspension := in.suspender.refuseSuspended(cluster)
+
+	switch {
+	case errors.Is(suspension, errSuspended):
+		return backlog.ReasonSuspended, nil
+	case suspension != nil:
+		return "", suspension
+	case in.jobs.isBusy(cluster):
+		return backlog.ReasonOtherJob, nil
+	case in.backoffs.pauses(cluster):
+		return backlog.ReasonRetry, nil
+	}
+
+	_, isUnfinished, err := in.opts.Store.UnfinishedRun(cluster, in.opts.Site)
+	if isUnfinished {
+		return backlog.ReasonOtherJob, err
+	}
+
+	return "", err
+}
+
+// describeNode returns what the inventory and the state say about a node with install: true.
+func describeNode(n inventory.Node, m machines.Found, isRequested bool) backlog.Node {
+	isRemoved := m.Hold != nil && m.Hold.Removed && !m.Hold.ToMaintenance && !m.Removed.IsZero()
+
+	return backlog.Node{Name: n.Name, IsRequested: isRequested, IsHeld: m.Hold != nil, IsRemoved: isRemoved}
+}
+
+// readBacklogs returns the facts by cluster. It only reads the state if the probes have not found every node as a member.
+func (d *Daemon) readBacklogs(clusters []string) (map[string]backlog.Cluster, error) {
+	g := d.inventory.newestGeneration()
+	l, _ := d.leadership.leader()
+	if d.own || l == nil || g.Tree == nil {
+		return nil, nil
+	}
+
+	settings := d.settings.get()
+	healths := map[string]web.NodeHealth{}
+	hasMembers := map[string]bool{}
+
+	for _, n := range g.Tree.Nodes {
+		health := d.prober.healthOf(l, settings, n, false)
+		hasMembers[n.Cluster] = hasMembers[n.Cluster] || health.Status == lifecycle.Healthy
+
+		isWanted := n.Install && !d.ofAnotherSite(n) && slices.Contains(clusters, n.Cluster)
+		if isWanted && !health.Member {
+			healths[n.ID()] = health
+		}
+	}
+	if len(healths) == 0 {
+		return nil, nil
+	}
+
+	known, errKnown := machines.Load(d.opts.Store)
+	marks, errMarks := d.opts.Store.Marks()
+	if err := errors.Join(errKnown, errMarks); err != nil {
+		return nil, err
+	}
+
+	all := map[string]backlog.Cluster{}
+
+	for i, m := range known.FindAll(g.Tree.Nodes) {
+		n := g.Tree.Nodes[i]
+		health, isCandidate := healths[n.ID()]
+		if !isCandidate {
+			continue
+		}
+
+		c, isKnown := all[n.Cluster]
+		if !isKnown {
+			var err error
+			if c, err = d.installer.describeCluster(n.Cluster); err != nil {
+				return nil, err
+			}
+		}
+
+		last, err := m.Record(d.opts.Store)
+		if err != nil {
+			return nil, err
+		}
+
+		node := describeNode(n, m, d.installer.isRequested(marks, m, n))
+		node.File = g.Locate(n)
+		node.IsIncomplete = marks[markName(m)] == markUnfinished+markOf(n) || len(machineconfig.Lacking(n, machineconfig.Config{})) > 0
+		node.Presence = judgePresence(m, health, hasMembers[n.Cluster])
+
+		hasConfig := n.MachineConfig != "" || n.GeneratesConfig()
+		if !hasConfig && last.SeenInMaintenance { // nothing more can be done for it
+			node.Presence = backlog.Present
+		}
+
+		c.Nodes = append(c.Nodes, node)
+		all[n.Cluster] = c
+	}
+
+	return all, nil
+}
+
+// judgePresence is for a node that the last probe has not found as a member. One that has never responded only counts as
+// absent beside members that work, because the whole cluster may be off (I14).
+func judgePresence(m machines.Found, health web.NodeHealth, hasMembers bool) backlog.Presence {
+	isProbed := health.Reason != web.ReasonNotProbed
+
+	switch {
+	case m.InstalledInCluster(): // since the probe
+		return backlog.Present
+	case health.Status == lifecycle.NotMember, isProbed && hasMembers:
+		return backlog.Absent
+	}
+
+	return backlog.Unknown
+}
+
+// retryIfCleared ends the pause of a request when a comparison finds none of the obstacles that it waits for.
+func (q *rolloutQueue) retryIfCleared(c web.Comparison) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	r := q.requested[c.Cluster]
+	if r == nil || len(r.obstacles) == 0 {
+		return
+	}
+
+	for _, rollout := range c.Rollouts {
+		for _, found := range rollout.Findings {
+			if slices.ContainsFunc(r.obstacles, func(o web.Obstacle) bool { return o.Code == found.Code }) {
+				return
+			}
+		}
+	}
+
+	r.backoff.until = time.Time{}
+}
