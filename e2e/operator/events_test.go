@@ -21,6 +21,7 @@ const (
 	reboot      eventKind = "reboot"
 	reinstall   eventKind = "reinstall"
 	hold        eventKind = "hold"
+	stop        eventKind = "stop"
 	kill        eventKind = "kill"
 	emptyState  eventKind = "empty state"
 	powerLoss   eventKind = "power loss of"
@@ -34,7 +35,7 @@ const (
 // kindOrder keeps the stories of the seeds the same from run to run.
 var kindOrder = []eventKind{
 	newVersion, badVersion, newPatch, revert, addNode, moveNode, deleteNode, removeNode, reboot, reinstall,
-	hold, kill, emptyState, powerLoss, siteOutage, silentBMC, deadServer, swappedDisk, swappedPart,
+	hold, stop, kill, emptyState, powerLoss, siteOutage, silentBMC, deadServer, swappedDisk, swappedPart,
 }
 
 // target says which nodes an event may name.
@@ -43,7 +44,7 @@ type target int
 const (
 	targetNone target = iota
 	targetAny
-	targetSome // one node, or all workers
+	targetSome // one or two nodes
 	targetWorker
 	targetSpare
 )
@@ -52,6 +53,8 @@ const (
 type kindOfEvent struct {
 	weight int
 	target target
+	// isFault is false for a change that the operator wants.
+	isFault bool
 	// spends means that the node leaves the cluster or loses a part.
 	spends    bool
 	startsJob bool
@@ -72,16 +75,17 @@ var eventKinds = map[eventKind]kindOfEvent{
 	deleteNode:  {weight: 1, target: targetWorker, spends: true, apply: commitDeletion},
 	removeNode:  {weight: 2, target: targetWorker, spends: true, startsJob: true, apply: orderRemoval},
 	reboot:      {weight: 2, startsJob: true, apply: orderReboot},
-	reinstall:   {weight: 3, target: targetSome, startsJob: true, apply: orderReinstall},
-	hold:        {weight: 3, target: targetAny, variant: "powered off", apply: holdNode},
-	kill:        {weight: 3, fits: hasEarlierEvent, apply: killProgram},
-	emptyState:  {weight: 2, apply: loseState},
-	powerLoss:   {weight: 3, target: targetAny, apply: cutNodePower},
-	siteOutage:  {weight: 2, variant: "the servers start by themselves", apply: cutSitePower},
-	silentBMC:   {weight: 2, target: targetAny, apply: silenceBMC},
-	deadServer:  {weight: 2, target: targetAny, spends: true, variant: "replaced at once", apply: replaceDeadServer},
-	swappedDisk: {weight: 2, target: targetAny, spends: true, variant: "reinstalled at once", apply: replaceSystemDisk},
-	swappedPart: {weight: 2, target: targetAny, spends: true, variant: "only a NIC", apply: replaceBoard},
+	reinstall:   {weight: 4, target: targetSome, startsJob: true, apply: orderReinstall},
+	hold:        {weight: 5, isFault: true, target: targetAny, variant: "powered off", apply: holdNode},
+	stop:        {weight: 6, isFault: true, fits: isInJob, apply: stopJob},
+	kill:        {weight: 3, isFault: true, fits: hasEarlierEvent, apply: killProgram},
+	emptyState:  {weight: 2, isFault: true, apply: loseState},
+	powerLoss:   {weight: 3, isFault: true, target: targetAny, apply: cutNodePower},
+	siteOutage:  {weight: 2, isFault: true, variant: "the servers start by themselves", apply: cutSitePower},
+	silentBMC:   {weight: 3, isFault: true, target: targetAny, apply: silenceBMC},
+	deadServer:  {weight: 2, isFault: true, target: targetAny, spends: true, variant: "replaced at once", apply: replaceDeadServer},
+	swappedDisk: {weight: 2, isFault: true, target: targetAny, spends: true, variant: "reinstalled at once", apply: replaceSystemDisk},
+	swappedPart: {weight: 2, isFault: true, target: targetAny, spends: true, variant: "only a NIC", apply: replaceBoard},
 }
 
 func lacks(kind eventKind) func(story) bool {
@@ -91,6 +95,8 @@ func lacks(kind eventKind) func(story) bool {
 func lacksVersion(s story) bool { return !s.has(newVersion) && !s.has(badVersion) }
 
 func hasEarlierEvent(s story) bool { return len(s.events) > 0 }
+
+func isInJob(s story) bool { return hasEarlierEvent(s) && s.events[len(s.events)-1].pauseAt != "" }
 
 func hasChangeToRevert(s story) bool {
 	hasChange := !lacksVersion(s) || s.has(newPatch)
@@ -239,6 +245,8 @@ func holdNode(w *world, e event) {
 	}
 }
 
+func stopJob(w *world, _ event) { w.run("provision stop --cluster prod") }
+
 // killProgram kills the daemon, which systemd starts again, or else the command that is running.
 func killProgram(w *world, _ event) {
 	w.killPrograms()
@@ -298,8 +306,8 @@ func replaceDeadServer(w *world, e event) {
 	}
 	w.freed = ""
 
-	actions := []action{removal, {byHand: func() { w.deleteFile(name) }}, {byHand: swap}}
-	w.startTask(append(actions, w.addNode(replacement, role)...)...)
+	retirement := []action{removal, {byHand: func() { w.deleteFile(name) }}, {byHand: swap}}
+	w.startTask(slices.Concat(retirement, w.addNode(replacement, role))...)
 }
 
 func replaceSystemDisk(w *world, e event) {

@@ -178,7 +178,8 @@ func (j *judge) checkDisks() {
 	}
 }
 
-func (j *judge) checkViews(v *views) {
+// checkClaims judges the last plan, and each cluster that is called Ready.
+func (j *judge) checkClaims(v *views) {
 	j.closePreview()
 
 	for _, cluster := range j.w.listClusters() {
@@ -186,6 +187,10 @@ func (j *judge) checkViews(v *views) {
 			j.checkReady(cluster)
 		}
 	}
+}
+
+func (j *judge) checkViews(v *views) {
+	j.checkClaims(v)
 
 	if j.w.story.hasDaemon {
 		j.checkIdleDaemon()

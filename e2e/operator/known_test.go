@@ -1,10 +1,13 @@
 package operator_test
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // knownDays are stories that have gone wrong, and that the seeds draw too rarely.
 var knownDays = map[string]story{
-	"a freed server replaces a dead control plane": {hasDaemon: true, events: []event{
+	"a freed server replaces a dead control plane": {hasDaemon: true, isGuided: true, events: []event{
 		{kind: removeNode, nodes: []string{"node-05"}, until: atRest},
 		{kind: deadServer, nodes: []string{"node-02"}, variant: true},
 	}},
@@ -27,7 +30,7 @@ var knownDays = map[string]story{
 		{kind: newVersion, until: atBoot, pauseAt: "node-04"},
 		{kind: deadServer, nodes: []string{"node-02"}},
 	}},
-	"a control plane is off and the state is empty": {events: []event{
+	"a control plane is off and the state is empty": {isGuided: true, events: []event{
 		{kind: powerLoss, nodes: []string{"node-02"}, until: atRest},
 		{kind: emptyState},
 	}},
@@ -35,7 +38,27 @@ var knownDays = map[string]story{
 		{kind: reboot, until: atBoot, pauseAt: "node-04"},
 		{kind: siteOutage, variant: true},
 	}},
-	"the file of a worker moves to another cluster": {hasDaemon: true, events: []event{
+	"the site loses its power while the daemon is idle": {hasDaemon: true, isGuided: true, events: []event{
+		{kind: siteOutage, variant: true},
+	}},
+	"the site stays off in the turn of a control plane": {hasDaemon: true, isGuided: true, events: []event{
+		{kind: newVersion, until: atBoot, pauseAt: "node-02"},
+		{kind: siteOutage},
+	}},
+	"an upgrade is stopped and reverted": {hasDaemon: true, events: []event{
+		{kind: newVersion, until: atBoot, pauseAt: "node-02"},
+		{kind: stop, until: atRest},
+		{kind: revert},
+	}},
+	"a reinstallation is killed, and its node is held": {repeats: true, events: []event{
+		{kind: reinstall, nodes: workers, until: atBoot, pauseAt: "node-04"},
+		{kind: kill, until: atRest},
+		{kind: hold, nodes: []string{"node-04"}},
+	}},
+	"a version without an installer is merged": {hasDaemon: true, isGuided: true, events: []event{
+		{kind: badVersion, variant: true},
+	}},
+	"the file of a worker moves to another cluster": {hasDaemon: true, isGuided: true, events: []event{
 		{kind: moveNode, nodes: []string{"node-05"}},
 	}},
 }
@@ -47,8 +70,12 @@ func TestASimulatedOperatorGetsThroughKnownBadDays(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 
-			if result := liveDay(t, program, s); !result.isReady {
+			result := liveDay(t, program, s)
+			if !result.isReady {
 				t.Errorf("the cluster is not Ready after %d steps", result.steps)
+			}
+			if s.isGuided && slices.Contains(result.broken, ruleGuided) {
+				t.Error("the next steps have not led there")
 			}
 		})
 	}

@@ -81,7 +81,7 @@ func (p *printedPlan) hasWork() bool {
 
 // checkIdleDaemon reports work in the plan that the daemon does not do, although nothing says that it waits or needs the operator.
 func (j *judge) checkIdleDaemon() {
-	plan := j.w.readPlan("prod")
+	plan := j.w.readPlan()
 	if !leavesWorkToDaemon(plan) {
 		return
 	}
@@ -89,7 +89,7 @@ func (j *judge) checkIdleDaemon() {
 	before := j.w.describeFacts()
 	j.w.settle()
 
-	if j.w.describeFacts() == before && leavesWorkToDaemon(j.w.readPlan("prod")) {
+	if j.w.describeFacts() == before && leavesWorkToDaemon(j.w.readPlan()) {
 		j.report(rulePredictable, "the plan says %q and asks nothing of the operator, but the daemon is idle", plan.Summary)
 	}
 }

@@ -88,12 +88,10 @@ func (w *world) ask(line string) *process {
 }
 
 // run runs a command that changes something, to its end.
-func (w *world) run(line string) *process {
+func (w *world) run(line string) {
 	p := w.begin(line)
 	w.await(line, p.hasEnded)
 	w.conclude(p)
-
-	return p
 }
 
 const resumeCommand = "provision resume --cluster prod"
@@ -107,7 +105,7 @@ func (w *world) begin(line string) *process {
 
 	w.disturb()
 	if showsPlan {
-		w.judge.openResumption(w.readPlan("prod"))
+		w.judge.openResumption(w.readPlan())
 	}
 
 	w.note("$ %s", line)

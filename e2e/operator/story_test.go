@@ -26,7 +26,9 @@ type story struct {
 	pinsDisks bool
 	// repeats means that the operator repeats a failed command of their own before they read any advice.
 	repeats bool
-	events  []event
+	// isGuided enforces ruleGuided for a known day.
+	isGuided bool
+	events   []event
 }
 
 // eventKind names a row of eventKinds.
@@ -106,7 +108,7 @@ func drawStory(seed uint64) story {
 	d.story.pinsDisks = d.IntN(2) == 0
 	d.story.repeats = d.IntN(3) == 0
 
-	count := 2 + d.IntN(2)
+	count := pick(d, []int{2, 3, 3})
 	for len(d.story.events) < count || !d.story.hasJob() {
 		if len(d.story.events) == count {
 			d.story.events = nil
@@ -143,7 +145,7 @@ func (d *drawer) drawEvent() (e event, fits bool) {
 		d.spent = append(d.spent, e.nodes...)
 	}
 
-	e.until = pick(d, []moment{atRest, atRest, afterStep})
+	e.until = pick(d, []moment{atRest, atRest, atRest, afterStep})
 	if kind.startsJob && d.IntN(4) > 0 {
 		e.until = pick(d, []moment{atTurn, atBoot})
 		e.pauseAt = pick(d, slices.Concat(controlPlanes, workers))
@@ -155,10 +157,19 @@ func (d *drawer) drawEvent() (e event, fits bool) {
 	return e, true
 }
 
+// drawKind mostly lets a fault follow a change, and a change a fault, because two of one sort seldom meet.
 func (d *drawer) drawKind() eventKind {
-	var weighted []eventKind
+	weighted := make([]eventKind, 0, len(kindOrder))
+
 	for _, name := range kindOrder {
-		weighted = append(weighted, slices.Repeat([]eventKind{name}, eventKinds[name].weight)...)
+		kind := eventKinds[name]
+		weight := kind.weight
+
+		if count := len(d.story.events); count > 0 && kind.isFault != eventKinds[d.story.events[count-1].kind].isFault {
+			weight *= 4
+		}
+
+		weighted = append(weighted, slices.Repeat([]eventKind{name}, weight)...)
 	}
 
 	return pick(d, weighted)
@@ -175,23 +186,25 @@ func (d *drawer) drawNodes(t target) []string {
 	switch {
 	case t == targetWorker && len(candidates) < len(workers): // one stays, to carry the pods
 		return nil
-	case t == targetSome && d.IntN(2) == 0:
-		return candidates
 	case t != targetWorker && !slices.ContainsFunc(controlPlanes, isSpent):
 		candidates = append(candidates, controlPlanes...)
 	}
-
-	// Most faults need two events that meet at one node.
-	involved := slices.DeleteFunc(slices.Clone(candidates), func(name string) bool { return !d.story.involves(name) })
-	if len(involved) > 0 && d.IntN(2) == 0 {
-		candidates = involved
-	}
-
 	if len(candidates) == 0 {
 		return nil
 	}
 
-	return []string{pick(d, candidates)}
+	// Most faults need two events that meet at one node.
+	involved := slices.DeleteFunc(slices.Clone(candidates), func(name string) bool { return !d.story.involves(name) })
+	if len(involved) == 0 || d.IntN(3) == 0 {
+		involved = candidates
+	}
+
+	names := []string{pick(d, involved)}
+	if t == targetSome {
+		names = append(names, pick(d, candidates))
+	}
+
+	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 func pick[T any](d *drawer, all []T) T { return all[d.IntN(len(all))] }

@@ -56,8 +56,10 @@ func (v *views) read(command string) string {
 	return v.screens[command].readOutput()
 }
 
+func formatHealth(cluster string) string { return "provision cluster health " + cluster }
+
 func (v *views) readHealth(cluster string) string {
-	return v.read("provision cluster health " + cluster)
+	return v.read(formatHealth(cluster))
 }
 
 func (v *views) readPlan(cluster string) string { return v.read("provision plan --cluster " + cluster) }
@@ -70,7 +72,7 @@ func (v *views) callsReady(cluster string) bool {
 
 	hasAdvice := len(findCommands(v.readHealth(cluster))) > 0
 
-	return v.screens["provision cluster health "+cluster].hasSucceeded() && !hasAdvice && len(findNextSteps(v.status)) == 0
+	return v.screens[formatHealth(cluster)].hasSucceeded() && !hasAdvice && len(findNextSteps(v.status)) == 0
 }
 
 func (v *views) passHealth() bool {
@@ -85,16 +87,16 @@ type printedPlan struct {
 	Summary   string
 }
 
-// readPlan returns nil if there is no plan.
-func (w *world) readPlan(cluster string) *printedPlan {
-	output := w.ask("provision plan -o json --cluster " + cluster + " 2>/dev/null").readOutput()
+// readPlan returns that of the first cluster, or nil if there is none.
+func (w *world) readPlan() *printedPlan {
+	output := w.ask("provision plan -o json --cluster prod 2>/dev/null").readOutput()
 
 	var plan printedPlan
 	if err := json.Unmarshal([]byte(output), &plan); err != nil {
 		return nil
 	}
 
-	w.note("the plan of %s: %s; %+v", cluster, plan.Summary, plan.Rollouts)
+	w.note("the plan: %s; %+v", plan.Summary, plan.Rollouts)
 
 	return &plan
 }

@@ -226,12 +226,14 @@ func (w *world) liveEvents() {
 		w.pause.handOver()
 		w.pause.releaseEarlier()
 
-		if e.until != afterStep {
-			continue
-		}
-
-		if v := w.look(); !w.isDone(v) && w.takeStep(v) {
-			w.settle()
+		switch e.until {
+		case "": // followAdvice looks at the end of the last one
+		case afterStep:
+			if v := w.look(); !w.isDone(v) && w.takeStep(v) {
+				w.settle()
+			}
+		default:
+			w.judge.checkClaims(w.readViews())
 		}
 	}
 }
@@ -276,7 +278,7 @@ func (w *world) push() {
 	w.disturb()
 
 	if wasSettled && w.story.hasDaemon {
-		w.judge.openPreview(w.readPlan("prod"))
+		w.judge.openPreview(w.readPlan())
 	}
 
 	commit := clitest.CommitFolder(w.t, w.repo.dir)
