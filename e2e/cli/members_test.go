@@ -282,3 +282,18 @@ func TestI13AControlPlaneWhoseFileHasMovedIsNotReinstalled(t *testing.T) {
 	s.inStage("install", "--node", "node-01", "--reinstall", "node-01", "--yes").says(t, exitRefused, "--cluster prod")
 	s.wantHarmed()
 }
+
+func TestI14AMemberThatIsOffIsHeldInTheClusterThatItsFileHasMovedToWithAnEmptyState(t *testing.T) {
+	t.Parallel()
+	s := newProdAndStage(t)
+	s.kill("node-03")
+	s.moveToStage("node-03")
+	if err := os.RemoveAll(filepath.Join(folderOf(s.Fleet), "state")); err != nil {
+		t.Fatal(err)
+	}
+
+	held := s.wantPlanned("stage", "node-03", install.ActionHold)
+	if !strings.Contains(held.Hint, "remove node-03 --cluster prod") {
+		t.Errorf("the hint does not name its removal: %s", held.Hint)
+	}
+}

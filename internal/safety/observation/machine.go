@@ -218,28 +218,36 @@ func Note(s *store.Store, by string, observed ...*Machine) error {
 		if found.New && (found.Hold != nil || m.Stale() != nil) && found.Doubt() != "" {
 			continue // a record would end the doubt, and with it the protection that the plan has shown (I16)
 		}
-		stored, next := found.Machine, found.Machine
-		if next.ConfiguredBy == "" {
-			// It needs all facts, because the other boards of its chassis are other machines.
-			next.ConfiguredBy, next.Facts = by, facts
-		}
-		if m.Conflict == "" {
-			next.Address = m.Host
-		}
-		if m.System == Configured && m.Running.Role != "" {
-			next.Role = m.Running.Role
-		}
-		if found.New && m.InOtherCluster() {
-			next.Cluster, next.Node, next.Role = m.Membership.Cluster, m.Membership.Name, string(m.Membership.Role)
-		}
-		if m.Running.Kubernetes.Ready {
-			next.Installing = nil
-		}
-		if !reflect.DeepEqual(next, stored) {
+		if next := m.updateRecord(found, by); !reflect.DeepEqual(next, found.Machine) {
 			changed = append(changed, next)
 		}
 	}
 	return s.SaveMachines(changed...)
+}
+
+// updateRecord returns the record of a machine that runs a config, with what was observed.
+func (m *Machine) updateRecord(found machines.Found, by string) store.Machine {
+	next := found.Machine
+	if next.ConfiguredBy == "" {
+		// It needs all facts, because the other boards of its chassis are other machines.
+		next.ConfiguredBy = by
+		next.Facts = m.bestFacts()
+	}
+	if m.Conflict == "" {
+		next.Address = m.Host
+	}
+	if m.System == Configured && m.Running.Role != "" {
+		next.Role = m.Running.Role
+	}
+	if found.New && m.InOtherCluster() {
+		next.Cluster = m.Membership.Cluster
+		next.Node = m.Membership.Name
+		next.Role = string(m.Membership.Role)
+	}
+	if m.Running.Kubernetes.Ready {
+		next.Installing = nil
+	}
+	return next
 }
 
 // bestFacts returns the values by which the state can know the machine. If it has no BMC and its Talos

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -50,7 +51,43 @@ func (o *Observer) findMembership(ctx context.Context, m *Machine, t Target) Mem
 	if m.Known.Installed() != "" { // the state protects it already
 		return Membership{}
 	}
-	return o.findListing(ctx, m, m.Node, m.Node.Name)
+	if found := o.findListing(ctx, m, m.Node, m.Node.Name); found.Cluster != "" {
+		return found
+	}
+	return o.findListingElsewhere(ctx, m)
+}
+
+// findListingElsewhere looks for the UUID of a machine that no job has worked on in the other clusters, because its file may
+// have moved. They are asked at the same time, since each that is off takes a timeout.
+func (o *Observer) findListingElsewhere(ctx context.Context, m *Machine) Membership {
+	if m.Known.HasBeenInstalled() || !m.Known.Seen.IsZero() {
+		return Membership{}
+	}
+
+	others := slices.DeleteFunc(o.Fleet.firstOfEachCluster(), func(n inventory.Node) bool { return n.Cluster == m.Node.Cluster })
+	found := make([]Membership, len(others))
+
+	var asking sync.WaitGroup
+	for i, other := range others {
+		asking.Go(func() {
+			for _, r := range o.registrations(ctx, other) {
+				if o.hasUUIDOf(r, m) {
+					found[i] = Membership{Cluster: other.Cluster, Name: r.Hostname, Role: parseRole(r.Role)}
+				}
+			}
+		})
+	}
+	asking.Wait()
+
+	return cmp.Or(found...)
+}
+
+// hasUUIDOf is false for a member that works, because some vendors give many boards one UUID.
+func (o *Observer) hasUUIDOf(r Registration, m *Machine) bool {
+	facts := identity.Facts{UUID: r.UUID}
+	_, agrees, _ := identity.Compare([]identity.Facts{m.Node.Facts(), m.Facts}, facts)
+
+	return agrees && !r.Ready && o.Fleet.IsNode(m.Node, facts)
 }
 
 // wasSeenWiped reports whether a run has ended the installation of a machine that stays in its cluster's lists, as after
@@ -104,8 +141,7 @@ func (o *Observer) isRegistrationOf(r Registration, m *Machine, name string) boo
 	case listed.is(name, m.Node.IP, m.Known.Address):
 		return true
 	}
-	// Some vendors give many boards one UUID, so that of a member that works proves nothing.
-	return agrees && !r.Ready && o.Fleet.IsNode(m.Node, facts)
+	return o.hasUUIDOf(r, m)
 }
 
 // registrationCache has the registrations of a cluster once read is closed.
