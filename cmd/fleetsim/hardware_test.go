@@ -50,7 +50,7 @@ func TestHardwareEventsHappenToTheNamedMachinesOfARunningFleet(t *testing.T) {
 			t.Fatalf("%s: %v", step.command, err)
 		}
 
-		var powered []bool
+		powered := make([]bool, 0, len(f.Machines()))
 		for _, m := range f.Machines() {
 			powered = append(powered, m.Powered())
 		}

@@ -16,7 +16,8 @@ func findUnexplainedFailures(history []store.Past, conditions []web.Condition) (
 		settled[c.Cluster] = c.Status != web.ConditionUnknown && c.Status != web.ConditionOutOfSync
 	}
 	for _, job := range history {
-		if !settled[job.Cluster] && job.Outcome == store.PastFailed && job.Failed == 0 && job.Error != "" {
+		hasNodeRows := job.Failed+job.Held > 0
+		if !settled[job.Cluster] && job.Outcome == store.PastFailed && !hasNodeRows && job.Error != "" {
 			failed = append(failed, job)
 		}
 		settled[job.Cluster] = true

@@ -42,7 +42,7 @@ func assembleDaemon(env *environment) *Daemon {
 	}
 	d.prober = &prober{
 		environment: env, settings: d.settings, inventory: d.inventory, jobs: d.jobs, comparisons: d.comparisons,
-		events: d.events, open: d.open,
+		events: d.events, open: d.open, queue: d.queue,
 	}
 	d.backups = &backupKeeper{environment: env, inventory: d.inventory, leadership: d.leadership, jobs: d.jobs, events: d.events}
 	return d

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/backlog"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -53,28 +54,41 @@ func describeNode(n inventory.Node, m machines.Found, isRequested bool) backlog.
 	return backlog.Node{Name: n.Name, IsRequested: isRequested, IsHeld: m.Hold != nil, IsRemoved: isRemoved}
 }
 
+// nonMembers are the nodes with install: true that the last probe has not found as members.
+type nonMembers struct {
+	healths map[string]web.NodeHealth // by the node's ID
+	// hasMembers is true for each cluster with a healthy node.
+	hasMembers map[string]bool
+}
+
+func (d *Daemon) findNonMembers(l *leading, nodes []inventory.Node) nonMembers {
+	settings := d.settings.get()
+	found := nonMembers{healths: map[string]web.NodeHealth{}, hasMembers: map[string]bool{}}
+
+	for _, n := range nodes {
+		health := d.prober.healthOf(l, settings, n, false)
+		if health.Status == lifecycle.Healthy {
+			found.hasMembers[n.Cluster] = true
+		}
+
+		if n.Install && !d.ofAnotherSite(n) && !health.Member {
+			found.healths[n.ID()] = health
+		}
+	}
+
+	return found
+}
+
 // readBacklogs returns the facts by cluster. It only reads the state if the probes have not found every node as a member.
-func (d *Daemon) readBacklogs(clusters []string) (map[string]backlog.Cluster, error) {
+func (d *Daemon) readBacklogs() (map[string]backlog.Cluster, error) {
 	g := d.inventory.newestGeneration()
 	l, _ := d.leadership.leader()
 	if d.own || l == nil || g.Tree == nil {
 		return nil, nil
 	}
 
-	settings := d.settings.get()
-	healths := map[string]web.NodeHealth{}
-	hasMembers := map[string]bool{}
-
-	for _, n := range g.Tree.Nodes {
-		health := d.prober.healthOf(l, settings, n, false)
-		hasMembers[n.Cluster] = hasMembers[n.Cluster] || health.Status == lifecycle.Healthy
-
-		isWanted := n.Install && !d.ofAnotherSite(n) && slices.Contains(clusters, n.Cluster)
-		if isWanted && !health.Member {
-			healths[n.ID()] = health
-		}
-	}
-	if len(healths) == 0 {
+	candidates := d.findNonMembers(l, g.Tree.Nodes)
+	if len(candidates.healths) == 0 {
 		return nil, nil
 	}
 
@@ -88,7 +102,7 @@ func (d *Daemon) readBacklogs(clusters []string) (map[string]backlog.Cluster, er
 
 	for i, m := range known.FindAll(g.Tree.Nodes) {
 		n := g.Tree.Nodes[i]
-		health, isCandidate := healths[n.ID()]
+		health, isCandidate := candidates.healths[n.ID()]
 		if !isCandidate {
 			continue
 		}
@@ -109,7 +123,7 @@ func (d *Daemon) readBacklogs(clusters []string) (map[string]backlog.Cluster, er
 		node := describeNode(n, m, d.installer.isRequested(marks, m, n))
 		node.File = g.Locate(n)
 		node.IsIncomplete = marks[markName(m)] == markUnfinished+markOf(n) || len(machineconfig.Lacking(n, machineconfig.Config{})) > 0
-		node.Presence = judgePresence(m, health, hasMembers[n.Cluster])
+		node.Presence = judgePresence(m, health, candidates.hasMembers[n.Cluster])
 
 		hasConfig := n.MachineConfig != "" || n.GeneratesConfig()
 		if !hasConfig && last.SeenInMaintenance { // nothing more can be done for it
@@ -144,12 +158,12 @@ func (q *rolloutQueue) retryIfCleared(c web.Comparison) {
 	defer q.mu.Unlock()
 
 	r := q.requested[c.Cluster]
-	if r == nil || len(r.obstacles) == 0 {
+	if r == nil || len(r.obstacles) == 0 || r.obstacles[0].Code == rollout.CodeImageNotFound { // only a pull finds that
 		return
 	}
 
-	for _, rollout := range c.Rollouts {
-		for _, found := range rollout.Findings {
+	for _, needed := range c.Rollouts {
+		for _, found := range needed.Findings {
 			if slices.ContainsFunc(r.obstacles, func(o web.Obstacle) bool { return o.Code == found.Code }) {
 				return
 			}

@@ -1,9 +1,11 @@
 package daemon
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/talos-provision/provision/inventory/source"
@@ -18,10 +20,31 @@ type comparisonCache struct {
 	differing     map[string][]stopped // what the rollouts of that comparison would change
 	changes       map[string]int       // counts what makes a new comparison due
 	syncedCommits map[string]string    // the last commit with which the cluster was in sync
+	// cleanupErrors say why the daemon cannot end a rollout that the inventory no longer asks for.
+	cleanupErrors map[string]string
 }
 
 func newComparisonCache() *comparisonCache {
-	return &comparisonCache{newest: map[string]web.Comparison{}, differing: map[string][]stopped{}, changes: map[string]int{}, syncedCommits: map[string]string{}}
+	return &comparisonCache{
+		newest: map[string]web.Comparison{}, differing: map[string][]stopped{}, changes: map[string]int{},
+		syncedCommits: map[string]string{}, cleanupErrors: map[string]string{},
+	}
+}
+
+// keepCleanupError takes the result of each attempt, which may be nil.
+func (cc *comparisonCache) keepCleanupError(cluster string, err error) {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	delete(cc.cleanupErrors, cluster)
+	if errors.Is(err, errCleanup) {
+		cc.cleanupErrors[cluster] = strings.ReplaceAll(err.Error(), "\n", ": ")
+	}
+}
+
+func (cc *comparisonCache) listCleanupErrors() map[string]string {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+	return maps.Clone(cc.cleanupErrors)
 }
 
 func (cc *comparisonCache) keepComparison(c web.Comparison, differing []stopped, g source.Generation) {

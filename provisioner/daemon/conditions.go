@@ -29,11 +29,12 @@ func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Conditio
 	if err != nil {
 		return nil, err
 	}
-	backlogs, err := d.readBacklogs(names)
+	backlogs, err := d.readBacklogs()
 	if err != nil {
 		return nil, err
 	}
-	all, err := condition.Read(ctx, d, condition.Stored{Records: records, Backlogs: backlogs}, names, time.Now())
+	stored := condition.Stored{Records: records, Backlogs: backlogs, CleanupErrors: d.comparisons.listCleanupErrors()}
+	all, err := condition.Read(ctx, d, stored, names, time.Now())
 	for i := range all {
 		if d.own { // it has only just begun to look, so it cannot date a blocker
 			err = errors.Join(err, d.adviseWithdrawn(&all[i]))

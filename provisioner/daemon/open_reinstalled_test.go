@@ -153,10 +153,10 @@ func TestI15AServerThatReplacesATargetIsInstalledWithoutItsWipe(t *testing.T) {
 	s := newOrderedSite(t, "J0", web.RunRequest{Reinstall: "n1"})
 
 	s.rackServer("M2")
-	got := []string{s.readLeft()}
+	before := s.readLeft()
 
 	s.storeWork(store.Node{Run: "J2", State: "Ready", ConfiguredBy: "J2", SeenInMaintenance: true})
-	got = append(got, s.readLeft())
+	got := []string{before, s.readLeft()}
 
 	if diff := cmp.Diff([]string{"install", "nothing"}, got); diff != "" {
 		t.Errorf("what is left (-want +got):\n%s", diff)

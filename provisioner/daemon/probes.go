@@ -43,6 +43,7 @@ type prober struct {
 	comparisons *comparisonCache
 	events      *eventLog
 	open        *openJobs
+	queue       *rolloutQueue
 }
 
 // probeNodes sweeps at each interval, and sooner after a job or a change of the inventory, until the leadership ends.
@@ -180,9 +181,10 @@ func (pr *prober) working(records []store.Node) (map[string]bool, error) {
 	return working, nil
 }
 
-// mayContinue reports whether the job of a node has only just lost its process, and was not given up.
+// mayContinue reports whether the job of a node has only just lost its process, and was not given up. A rollout that is
+// blocked may be waiting for this very node, as after a power cut.
 func (pr *prober) mayContinue(r store.Node) bool {
-	if time.Since(r.Since) >= interruptedGrace {
+	if time.Since(r.Since) >= interruptedGrace || pr.queue.blockedUpgrades()[r.Cluster] != "" {
 		return false
 	}
 	var rollout upgrade.Run

@@ -129,6 +129,7 @@ func (rc *reconciler) compare(ctx context.Context, name string) error {
 	err := rc.suspender.settleSuspensions(g, name)
 	if err == nil {
 		err = rc.rollouts.endWithdrawn(ctx, g, name)
+		rc.comparisons.keepCleanupError(name, err)
 	}
 	compared, candidates := rc.differences(ctx, g, name)
 	rc.queue.retryIfCleared(compared)

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -45,8 +47,12 @@ func (q *rolloutQueue) retryLater(r *requestedUpgrade, err error) {
 	q.wait(r, err, until)
 }
 
-// listObstacles returns the findings of a blocked plan, or that of the hold that has stopped a node's turn.
+// listObstacles returns the findings of a blocked plan, that of the hold that has stopped a node's turn, or a missing image.
 func listObstacles(problem error) []web.Obstacle {
+	if errors.Is(problem, talos.ErrImageNotFound) {
+		return []web.Obstacle{{Code: rollout.CodeImageNotFound, Text: problem.Error(), Hint: "revert or correct the version or the schematic"}}
+	}
+
 	var stop interface{ Finding() upgrade.Finding }
 	if errors.As(problem, &stop) {
 		f := stop.Finding()

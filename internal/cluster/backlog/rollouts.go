@@ -16,6 +16,9 @@ func (c Cluster) decideRollout(r web.Rollout, node string) web.NodeWork {
 		reason = ReasonLeftOut
 	}
 
+	// Most findings beside a stopped job only describe that job.
+	isStopped := c.RolloutPause == ReasonSuspended || c.RolloutPause == ReasonOtherJob
+
 	switch {
 	case NeedsConsent(r):
 		return forOperator(r.Kind, reason)
@@ -23,7 +26,7 @@ func (c Cluster) decideRollout(r web.Rollout, node string) web.NodeWork {
 		return forOperator(r.Kind, ReasonManual)
 	case !r.Automatic:
 		return forOperator(r.Kind, reason)
-	case reason != "" && c.RolloutPause != ReasonSuspended:
+	case reason != "" && !isStopped:
 		return forDaemon(r.Kind, reason)
 	case c.RolloutPause == "" && !r.Opens.IsZero():
 		return forDaemon(r.Kind, ReasonWindow)

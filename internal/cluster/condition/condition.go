@@ -34,6 +34,8 @@ type Facts struct {
 	Record record.Cluster
 	// Backlog has the nodes with install: true that are not known as members.
 	Backlog backlog.Cluster
+	// CleanupError says why the daemon cannot end the stopped rollout, which the inventory no longer asks for.
+	CleanupError string
 }
 
 // kinds has every kind of blocker, in the order in which they should be cleared.

@@ -185,6 +185,13 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 			},
 			summary{web.ConditionBlocked, []string{web.BlockerRolloutBlocked}, "provision resume --cluster prod"},
 		},
+		"a version without an installer": {
+			func(f *condition.Facts) {
+				f.Rollout = web.UpgradeInfo{Waits: "a retry", Blocked: "no image", Obstacles: []web.Obstacle{{Code: "image-not-found"}}}
+				f.Record.Started = &record.StartedRollout{Automatic: true, Commits: "a..b"}
+			},
+			summary{web.ConditionBlocked, []string{web.BlockerRolloutBlocked}, "git pull --rebase && git revert --no-edit --no-merges a..b && git push"},
+		},
 		"a downgrade": {
 			needs(web.Rollout{Automatic: true, Findings: []web.Obstacle{{Code: "downgrade"}}}),
 			summary{web.ConditionBlocked, []string{web.BlockerRolloutBlocked}, "provision upgrade --cluster prod --stops --downgrade"},
@@ -200,5 +207,19 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 		if diff := cmp.Diff(tt.want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
+	}
+}
+
+func TestI26AStoppedRolloutThatTheDaemonCannotEndSaysWhy(t *testing.T) {
+	t.Parallel()
+
+	f := ready()
+	needs(web.Rollout{Automatic: true, Findings: []web.Obstacle{{Code: "upgrade-unfinished"}}})(&f)
+	f.Rollout = web.UpgradeInfo{ID: "u1", Stopped: "it was interrupted", Nodes: []web.UpgradeNode{{Node: "n1"}}}
+	f.CleanupError = "n1 has an installation that it has not booted"
+
+	c := condition.Of(f)
+	if c.Blockers[0].Hint != f.CleanupError || c.Work[0].Reason != backlog.ReasonOtherJob {
+		t.Errorf("the condition is %+v", c)
 	}
 }

@@ -150,6 +150,11 @@ func stoppedRollout(f Facts) []web.Blocker {
 	if i := slices.IndexFunc(f.Suspensions, func(s web.Suspension) bool { return s.Cause == store.SuspendedByStop }); i >= 0 {
 		b.Message, b.Since = "the "+f.rolloutTitle()+" was stopped by "+cmp.Or(f.Suspensions[i].By, "an operator"), f.Suspensions[i].Since
 	}
+	if f.CleanupError != "" {
+		b.Message = "the daemon cannot end the " + f.rolloutTitle() + " by itself"
+		b.Hint = f.CleanupError
+		return []web.Blocker{b}
+	}
 	for _, n := range f.Rollout.Nodes {
 		if n.Fallback != "" { // the probes only report such a node once it has had the time to boot
 			fallback := record.Fallback{Cluster: f.Cluster, Node: n.Node, Version: n.Fallback}
@@ -254,6 +259,10 @@ func (f Facts) describeObstacle(r web.Rollout, o web.Obstacle) web.Blocker {
 	case upgrade.CodeConfigForbidden:
 		if o.Hint == verdict.RotatedSecretsHint.For(advice.Subject{Cluster: f.Cluster}) {
 			b.Command = advice.Rotate.Of(f.Cluster).With("--from-cluster").String()
+		}
+	case rollout.CodeImageNotFound:
+		if started := f.Record.Started; started != nil && started.Automatic && started.Commits != "" {
+			b.Command = revertCommand(started.Commits)
 		}
 	case upgrade.CodeDowngrade:
 		b.Hint = "only an operator may downgrade these nodes; or commit the version that they run"

@@ -29,8 +29,9 @@ type Source interface {
 
 // Stored has what only a daemon can read, by cluster.
 type Stored struct {
-	Records  map[string]record.Cluster
-	Backlogs map[string]backlog.Cluster
+	Records       map[string]record.Cluster
+	Backlogs      map[string]backlog.Cluster
+	CleanupErrors map[string]string
 }
 
 // Read returns the conditions of some clusters. Without any names, it returns those that have a rollout, a suspension, a restore, a rotation
@@ -53,7 +54,7 @@ func Read(ctx context.Context, src Source, stored Stored, clusters []string, now
 	for _, name := range clusters {
 		f := Facts{
 			Cluster: name, Now: now, Inventory: inventory, Restores: restores, Rotation: rotations[name],
-			Record: stored.Records[name], Backlog: stored.Backlogs[name],
+			Record: stored.Records[name], Backlog: stored.Backlogs[name], CleanupError: stored.CleanupErrors[name],
 			Jobs:        slices.DeleteFunc(slices.Clone(jobs), func(j web.Job) bool { return j.Cluster != name }),
 			Suspensions: slices.DeleteFunc(slices.Clone(suspended), func(s web.Suspension) bool { return s.Cluster != name && s.Cluster != "" }),
 			Rollout:     first(upgrades, func(u web.UpgradeInfo) bool { return u.Cluster == name && u.Active }, func(u web.UpgradeInfo) bool { return u.Cluster == name }),

@@ -96,3 +96,6 @@ func NameWaitingCheck(cluster string) string { return waitingCheck + cluster }
 
 // IsWaitingCheck reports whether NameWaitingCheck has made a name.
 func IsWaitingCheck(name string) bool { return strings.HasPrefix(name, waitingCheck) }
+
+// CodeImageNotFound is the code of the obstacle of a waiting rollout whose image the registry does not have.
+const CodeImageNotFound = "image-not-found"
