@@ -156,11 +156,16 @@ func (n *node) uncordon(ctx context.Context) {
 }
 
 // endCordons removes the cordons that are left at the end of a run, also those of killed runs. A node that an earlier
-// process has left half done keeps its own.
+// process has left half done keeps its own, and so does one that was on hold when the run was planned.
 func (c *Controller) endCordons(ctx context.Context, r *run, plan Plan) error {
 	left, err := c.abandoned(r, plan)
 	if err != nil {
 		return err
+	}
+	for _, p := range plan.Nodes {
+		if p.Cause == CauseHeld {
+			left = append(left, p.Node)
+		}
 	}
 	err = c.uncordon(ctx, r, false, func(node string) bool { return !slices.Contains(left, node) })
 	if err != nil && !r.reinstalls {

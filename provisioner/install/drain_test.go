@@ -204,6 +204,27 @@ func TestI8AReinstallationThatIsCutShortLeavesNoCordon(t *testing.T) {
 	}
 }
 
+func TestAHeldNodeKeepsTheCordonOfAKilledReinstallation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGuardedLab(t)
+		g.drainTakes = time.Minute
+		c, r := g.start(), g.reinstall(1)
+		g.at("draining", g.kill)
+		_, _ = g.run(c, r) // it is cut short
+		g.close()
+
+		c, r.Reinstall = g.start(), nil
+		if err := machines.Hold(c.opts.Store, g.nodes[1], store.Hold{Reason: "repair", By: "me", Since: time.Now()}); err != nil {
+			t.Fatal(err)
+		}
+
+		if _, err := g.run(c, r); err != nil || g.story() != "cordon" {
+			t.Errorf("the node has seen %q, and the run has returned %v; want only the cordon", g.story(), err)
+		}
+	})
+}
+
 func TestI17ANodeThatIsOnlyRestartedKeepsItsPlaceIfItDoesNotComeBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
