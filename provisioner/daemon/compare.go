@@ -93,7 +93,7 @@ func (rc *reconciler) differences(ctx context.Context, g source.Generation, name
 		plan, err := rc.differenceThen(ctx, g, r, findUnmanaged)
 		candidates = append(candidates, candidate{r, plan, err})
 	}
-	candidates = installKeysFirst(rc.allowRevert(ctx, g, candidates))
+	candidates = installKeysFirst(rc.allowRevert(ctx, g, name, candidates))
 	changes := make([]stopped, 0, len(candidates))
 	for _, one := range candidates {
 		plan, err := one.plan, one.err
