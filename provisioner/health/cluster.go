@@ -99,8 +99,7 @@ func (r *Cluster) observe(ctx context.Context) error {
 	observed, err := r.observer.Observe(ctx, targets...)
 	for i, m := range observed {
 		r.nodes[i].machine = m
-		// The file of a node that was just removed is expected to stay until somebody deletes it.
-		if m.Node.Install && !m.Member() && !m.Unfinished && !observation.Removed(r.observer.Known, m.Node) {
+		if m.Node.Install && !m.Member() && !m.Unfinished {
 			r.uninstalled = append(r.uninstalled, r.nodes[i])
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -147,7 +148,11 @@ func (r *Cluster) Inspect(ctx context.Context) []Node {
 	}
 	for _, n := range r.uninstalled {
 		h := Node{Node: n.Name, Host: n.address(), WantedVersion: n.TalosVersion, WantedSchematic: n.SchematicID}
-		h.drift("it has install: true, and is not installed")
+		if observation.Removed(r.observer.Known, n.Node) {
+			h.drift("it was removed, and its file still has install: true")
+		} else {
+			h.drift("it has install: true, and is not installed")
+		}
 		results = append(results, h)
 	}
 	return results
