@@ -58,6 +58,11 @@ var knownDays = map[string]story{
 	"a version without an installer is merged": {hasDaemon: true, isGuided: true, events: []event{
 		{kind: badVersion, variant: true},
 	}},
+	"the file of a worker that is off moves, and the state is lost": {hasDaemon: true, isGuided: true, events: []event{
+		{kind: powerLoss, nodes: []string{"node-04"}, until: atRest},
+		{kind: moveNode, nodes: []string{"node-04"}, until: atRest},
+		{kind: emptyState},
+	}},
 	"the file of a worker moves to another cluster": {hasDaemon: true, isGuided: true, events: []event{
 		{kind: moveNode, nodes: []string{"node-05"}},
 	}},

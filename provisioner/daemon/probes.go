@@ -62,6 +62,7 @@ func (pr *prober) probeNodes(l *leading) error {
 			pr.opts.Log.Warn("the open installations could not be compared with the health of their nodes", "error", err)
 		}
 	}
+	p.LostNode = pr.comparisons.compareSoon // the last comparison may list it as a member without a file
 	defer p.Wait()
 	var (
 		last       time.Time

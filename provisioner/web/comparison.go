@@ -40,6 +40,9 @@ type UnmanagedMember struct {
 	Note    string `json:"note,omitempty"`
 	// MovedTo is the cluster that has its file now, or "".
 	MovedTo string `json:"movedTo,omitempty"`
+	// PowerOn is set if its file may have moved and its machine is silent. It comes before Command, because only the running
+	// machine shows which cluster it is in.
+	PowerOn string `json:"powerOn,omitempty"`
 }
 
 // Text says what is wrong, and begins with the member's name.
@@ -52,6 +55,9 @@ func (m UnmanagedMember) Text() string {
 
 // Remedy names both ways to end the drift.
 func (m UnmanagedMember) Remedy() string {
+	if m.PowerOn != "" {
+		return "power it on with `" + m.PowerOn + "`; if it will not come back, remove it with `" + m.Command + "`"
+	}
 	return "restore its file, or remove it with `" + m.Command + "`"
 }
 

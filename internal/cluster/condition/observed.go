@@ -155,8 +155,14 @@ func failingBackup(f Facts) []web.Blocker {
 
 func unmanagedMembers(f Facts) (found []web.Blocker) {
 	for _, m := range f.Comparison.Unmanaged {
+		b := web.Blocker{Reason: m.Role, Nodes: []string{m.Name}, Message: m.Text(), Hint: "restore its file, or remove it", Command: m.Command}
+		if m.PowerOn != "" {
+			b.Hint = "if it will not come back, run `" + m.Command + "`"
+			b.Command = m.PowerOn
+		}
+
 		if f.isCompared() {
-			found = append(found, web.Blocker{Reason: m.Role, Nodes: []string{m.Name}, Message: m.Text(), Hint: "restore its file, or remove it", Command: m.Command})
+			found = append(found, b)
 		}
 	}
 	return found

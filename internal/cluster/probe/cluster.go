@@ -25,6 +25,9 @@ type cluster struct {
 
 	api      *kubernetes.Cluster
 	failures int // lists that have failed in a row
+	// listed is the number of Nodes in the last list that succeeded, and hasShrunk means that this sweep has found fewer.
+	listed    int
+	hasShrunk bool
 	// objects are the Nodes by name and by address. It is nil if the last list has failed.
 	objects map[string]*kubernetes.Node
 }
@@ -34,6 +37,7 @@ func (c *cluster) listNodes(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	c.objects = nil
+	c.hasShrunk = false
 	if c.api == nil {
 		c.api = c.connect(ctx, listTimeout)
 	}
@@ -49,6 +53,8 @@ func (c *cluster) listNodes(ctx context.Context) {
 		}
 		return
 	}
+	c.hasShrunk = len(listed) < c.listed
+	c.listed = len(listed)
 	c.failures, c.objects = 0, make(map[string]*kubernetes.Node, 2*len(listed))
 	for i, object := range listed {
 		short, _, _ := strings.Cut(object.Name, ".")

@@ -75,6 +75,8 @@ type Prober struct {
 	Tell    func(store.Event) error
 	// SawEtcd gets the name of a cluster whose etcd has a leader, once after each Follow. It may be nil.
 	SawEtcd func(cluster string) error
+	// LostNode gets the name of a cluster of which a Node was deleted since the last sweep. It may be nil.
+	LostNode func(cluster string)
 
 	sources  func() Sources
 	from     Sources
@@ -170,6 +172,11 @@ func (p *Prober) Sweep(ctx context.Context, interval time.Duration) error {
 	}
 	nodes := p.judge()
 	p.Publish(nodes, p.clusterHealths())
+	for _, c := range p.clusters {
+		if c.hasShrunk && p.LostNode != nil {
+			p.LostNode(c.name)
+		}
+	}
 	return errors.Join(p.announce(interval), p.reportEtcd())
 }
 

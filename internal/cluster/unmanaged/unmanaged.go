@@ -173,6 +173,7 @@ func (s Survey) adviseMoved(ctx context.Context, m *Member, owner file) bool {
 	case owner.formerName != "": // only the state can tell that a silent machine was not installed elsewhere since
 		m.Command = verdict.RemoveDeadCommand(s.Cluster, m.Name)
 	default:
+		m.PowerOn = advice.PowerOn.Of(owner.node.Cluster, owner.name).String()
 		return false
 	}
 
