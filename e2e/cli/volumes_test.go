@@ -51,6 +51,11 @@ func TestI16ARemovalNamesEveryDiskAndNeedsConsentForAUsersVolume(t *testing.T) {
 		if err := json.Unmarshal([]byte(r.out), &report); err != nil || !report.Healthy || len(report.Nodes) != 1 {
 			t.Errorf("with install: %s, health says %+v, %v\n%s", install, report, err, r.err)
 		}
+
+		warns := slices.ContainsFunc(report.Findings, func(f health.Finding) bool { return f.Code == "node-removed" && f.Node == "node-02" })
+		if warns != (install == "true") {
+			t.Errorf("with install: %s, health has the findings %+v", install, report.Findings)
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -162,6 +163,8 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 		verdict += " and out of sync"
 	case report.Healthy && a.cloneIsStale.Load():
 		verdict += ", and only in sync with your outdated clone"
+	case report.Healthy && slices.ContainsFunc(report.Findings, isRemoval):
+		verdict += ", but the inventory still asks for a removed node"
 	case report.Healthy:
 		verdict += " and in sync"
 	}
@@ -234,6 +237,8 @@ func printFindings(w io.Writer, report health.Report, wide bool) {
 		}
 	}
 }
+
+func isRemoval(f health.Finding) bool { return f.Code == verdict.Removed }
 
 func ailing(nodes []health.Node) []health.Node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n health.Node) bool { return len(n.Problems) == 0 })

@@ -65,6 +65,8 @@ type Cluster struct {
 	accesses *host.Accesses
 	// uninstalled are no members, although the inventory wants them installed and has all that they need.
 	uninstalled []member
+	// removed has a warning for each such node that is still on hold after its removal.
+	removed []Finding
 	// checkedBy is the control plane that was last asked for Talos' health check.
 	checkedBy string
 	// peers is the whole inventory, and omitted are the cluster's nodes that it was not opened with.
@@ -99,7 +101,11 @@ func (r *Cluster) observe(ctx context.Context) error {
 	observed, err := r.observer.Observe(ctx, targets...)
 	for i, m := range observed {
 		r.nodes[i].machine = m
-		if m.Node.Install && !m.Member() && !m.Unfinished {
+		switch {
+		case !m.Node.Install || m.Member() || m.Unfinished:
+		case observation.Removed(r.observer.Known, m.Node): // no drift yet, so that a script can check the cluster after a removal
+			r.removed = append(r.removed, verdict.WarnOfRemoved(r.Name, m.Node.Name))
+		default:
 			r.uninstalled = append(r.uninstalled, r.nodes[i])
 		}
 	}

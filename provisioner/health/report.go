@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
-	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -65,6 +64,7 @@ func (r *Cluster) Report(c Check, nodes []Node) Report {
 		}
 		report.Findings = append(report.Findings, f)
 	}
+	report.Findings = append(report.Findings, r.removed...)
 	report.Status = verdict.StatusOf(report.Findings)
 	report.Healthy = report.Status == Healthy && !report.Drifted && !slices.ContainsFunc(nodes, func(n Node) bool { return len(n.Problems) > 0 })
 	return report
@@ -148,11 +148,7 @@ func (r *Cluster) Inspect(ctx context.Context) []Node {
 	}
 	for _, n := range r.uninstalled {
 		h := Node{Node: n.Name, Host: n.address(), WantedVersion: n.TalosVersion, WantedSchematic: n.SchematicID}
-		if observation.Removed(r.observer.Known, n.Node) {
-			h.drift("it was removed, and its file still has install: true")
-		} else {
-			h.drift("it has install: true, and is not installed")
-		}
+		h.drift("it has install: true, and is not installed")
 		results = append(results, h)
 	}
 	return results

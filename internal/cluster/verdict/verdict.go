@@ -61,6 +61,8 @@ const (
 	Expired Code = "certificate-expired"
 
 	Rotating Code = "rotation-unfinished"
+
+	Removed Code = "node-removed"
 )
 
 // meanings has the status and the remedy of each code.
@@ -102,6 +104,8 @@ var meanings = map[Code]struct {
 	Expired: {Unhealthy, nil},
 
 	Rotating: {Healthy, advice.Format("unless it is running, continue it with %s", advice.Rotate.OnCluster())},
+
+	Removed: {Healthy, nil}, // see WarnOfRemoved
 }
 
 // Hint returns the usual remedy for a code.
@@ -122,6 +126,14 @@ type Finding struct {
 
 func find(code Code, node, format string, args ...any) Finding {
 	return Finding{Code: code, Status: meanings[code].status, Node: node, Text: fmt.Sprintf(format, args...)}
+}
+
+// WarnOfRemoved returns the warning about a node that has left its cluster, and whose file still has install: true.
+func WarnOfRemoved(cluster, node string) Finding {
+	f := find(Removed, node, "it was removed, and its file still has install: true")
+	f.Hint = "delete its file, or set install: false; only if it is to be installed again, run " + advice.Release.Of(cluster, node).Inline()
+
+	return f
 }
 
 // Advise returns the remedy of a finding, with the names of its subject.
