@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/probe"
@@ -56,8 +57,9 @@ func (pr *prober) probeNodes(l *leading) error {
 	case <-l.ctx.Done():
 	}
 	p := &probe.Prober{Store: pr.opts.Store, Site: pr.opts.Site, Elsewhere: pr.ofAnotherSite, Working: pr.working, Tell: pr.tellHealth}
+	firstSweep := sync.OnceValue(time.Now)
 	p.Publish = func(health map[string]web.NodeHealth, clusters []web.ClusterHealth) {
-		pr.compareRecovered(l.swept.Swap(&sweep{health, clusters, time.Now()}), health)
+		pr.compareRecovered(l.swept.Swap(&sweep{health, clusters, time.Now()}), health, firstSweep())
 		if err := pr.open.settleHealthy(health, pr.jobs.isBusy); err != nil {
 			pr.opts.Log.Warn("the open installations could not be compared with the health of their nodes", "error", err)
 		}
@@ -128,20 +130,23 @@ func (pr *prober) tellHealth(e store.Event) error {
 
 // compareRecovered makes a comparison due for each cluster with a node that has become healthy, because the last one may lack
 // it. An event would not do: there is none for a site that was off as a whole. previous is nil after the first sweep.
-func (pr *prober) compareRecovered(previous *sweep, health map[string]web.NodeHealth) {
+func (pr *prober) compareRecovered(previous *sweep, health map[string]web.NodeHealth, firstSweep time.Time) {
 	comparisons := pr.comparisons.listComparisons()
 	due := map[string]bool{}
 
 	for id, now := range health {
 		cluster, _, _ := strings.Cut(id, "/")
 
-		mayLackNode := len(comparisons[cluster].Unknown) > 0
+		// A node may have come up before the first sweep, and after a comparison that has ended later.
+		mayLackNode := len(comparisons[cluster].Unknown) > 0 && comparisons[cluster].Time.Before(firstSweep)
+
+		hasRecovered := false
 		if previous != nil {
 			before, wasListed := previous.health[id]
-			mayLackNode = wasListed && before.Status != lifecycle.Healthy && before.Status != lifecycle.Progressing
+			hasRecovered = wasListed && before.Status != lifecycle.Healthy && before.Status != lifecycle.Progressing
 		}
 
-		if now.Status == lifecycle.Healthy && mayLackNode {
+		if now.Status == lifecycle.Healthy && (mayLackNode || hasRecovered) {
 			due[cluster] = true
 		}
 	}

@@ -1,0 +1,38 @@
+package daemon
+
+import (
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func TestAnIncompleteComparisonFromBeforeTheFirstSweepIsRepeated(t *testing.T) {
+	t.Parallel()
+
+	firstSweep := time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
+	health := map[string]web.NodeHealth{"prod/node-01": {Status: lifecycle.Healthy}}
+
+	for name, tt := range map[string]struct {
+		comparison web.Comparison
+		isDue      bool
+	}{
+		"incomplete and older": {web.Comparison{Time: firstSweep.Add(-time.Second), Unknown: []string{"node-01"}}, true},
+		"incomplete and newer": {web.Comparison{Time: firstSweep.Add(time.Second), Unknown: []string{"node-01"}}, false},
+		"complete and older":   {web.Comparison{Time: firstSweep.Add(-time.Second)}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			pr := &prober{comparisons: newComparisonCache()}
+			pr.comparisons.newest["prod"] = tt.comparison
+
+			pr.compareRecovered(&sweep{health: health}, health, firstSweep)
+
+			if isDue := pr.comparisons.changes["prod"] > 0; isDue != tt.isDue {
+				t.Errorf("a comparison is due: %t, want %t", isDue, tt.isDue)
+			}
+		})
+	}
+}
