@@ -60,12 +60,16 @@ var ofRunningCluster = []blocking[*gitSite]{
 			s.t.Fatal(err)
 		}
 	}},
-	{web.BlockerRolloutBlocked, "a hold", func(s *gitSite) {
+	{web.BlockerOutOfSync, "a hold, and then the released node", func(s *gitSite) {
 		s.pushTalos("v1.13.5", patched)
 		s.provision("upgrade", "--exclude", "node-02", "--yes").says(s.t, exitDone)
 		s.provision("hold", "node-02", "--reason", "new fans").says(s.t, exitDone)
+
+		isLeftOut := func(c web.Condition) bool { return len(c.Blockers) > 0 && c.Blockers[0].Reason == "held" }
+		s.d.untilCondition("about the held node", isLeftOut)
+		pasteNext(s.t, s.Fleet, s.provision("status"))
+		s.d.untilCondition("about the released node", func(c web.Condition) bool { return !isLeftOut(c) })
 	}},
-	{web.BlockerOutOfSync, "the released node", nil},
 	{web.BlockerBackup, "the storage was gone", func(s *gitSite) {
 		folder := s.backups
 		s.d.stop()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -46,6 +47,10 @@ func TestEveryProcedureForNodesEndsHealthyAndKeepsTheDataDisks(t *testing.T) {
 	tutorial, nodes, operations := readPage(t, "managed-from-git.md"), readPage(t, "nodes.md"), readPage(t, "operations.md")
 	_, move, _ := strings.Cut(operations, "\n## Move to another host\n")
 	move, _, _ = strings.Cut(move, "\n## ")
+
+	// This site has one cluster, so TestAWorkerWhoseFileHasMovedLeavesItsOldClusterAndJoinsTheNewOne follows that section.
+	nodes = regexp.MustCompile(`(?s)\n## Move a node to another cluster\n.*?\n## `).ReplaceAllString(nodes, "\n## ")
+
 	link := func(files string) {
 		lab.LinkReadersPrograms(t, files)
 		if err := os.Symlink(needs.Cached(t, "kubectl"), files+"/kubectl"); err != nil {
