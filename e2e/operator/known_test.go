@@ -50,6 +50,10 @@ var knownDays = map[string]story{
 		{kind: stop, until: atRest},
 		{kind: revert},
 	}},
+	"a worker gets a new mainboard while it waits for its reinstallation": {hasDaemon: true, events: []event{
+		{kind: reinstall, nodes: workers, until: atBoot, pauseAt: "node-04"},
+		{kind: swappedPart, nodes: []string{"node-05"}},
+	}},
 	"a reinstallation is killed, and its node is held": {repeats: true, events: []event{
 		{kind: reinstall, nodes: workers, until: atBoot, pauseAt: "node-04"},
 		{kind: kill, until: atRest},

@@ -73,6 +73,7 @@ func (p jobProgress) updateTargets(entry record.OpenJob) record.OpenJob {
 		entry.Targets[i].Node = progress.name
 		entry.Targets[i].Emptied = progress.emptied
 		entry.Targets[i].Reinstalled = target.Reinstalled || progress.reinstalled
+		entry.Targets[i].BootsOldDisk = progress.bootsOldDisk
 	}
 
 	left := withoutNodes(entry.Nodes, func(name string) bool { return byName[name].finishedByOtherJob })

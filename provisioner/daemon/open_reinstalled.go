@@ -22,6 +22,8 @@ type targetProgress struct {
 	// name is its present name.
 	name                 string
 	emptied, reinstalled bool
+	// bootsOldDisk is record.Target.BootsOldDisk.
+	bootsOldDisk bool
 	// finishedByOtherJob means that the order owes it nothing more, not even a hook.
 	finishedByOtherJob bool
 }
@@ -34,6 +36,8 @@ type targetFacts struct {
 	record           store.Node
 	// replaced means that the ordered machine has left the inventory. The other fields describe the one that has its name.
 	replaced bool
+	// wasEmptied means that the ordered machine had lost its installation before it was replaced.
+	wasEmptied bool
 }
 
 func (oj *openJobs) readTargets(cluster string, entries []record.OpenJob) (map[jobTarget]targetProgress, error) {
@@ -97,19 +101,26 @@ func (oj *openJobs) readTargetFacts(g source.Generation, known *machines.Known, 
 	nodes := nodesIn(g, cluster)
 	i := slices.IndexFunc(nodes, func(n inventory.Node) bool { return n.Name == f.name })
 
-	var found machines.Found
-	switch {
-	case g.Tree == nil:
-		found = known.Find(inventory.Node{Cluster: cluster, Name: f.name}, f.ordered.Facts)
-	case i >= 0:
-		found = known.Find(nodes[i], identity.Facts{})
-	default:
+	if g.Tree != nil && i < 0 {
 		return f, nil
 	}
 
+	if g.Tree == nil || !isListed {
+		ordered := known.Find(inventory.Node{Cluster: cluster, Name: f.name}, f.ordered.Facts)
+		if f, err = f.withMachine(oj.opts.Store, ordered); err != nil || g.Tree == nil {
+			return f, err
+		}
+
+		f.wasEmptied = f.machine.ID == f.ordered.ID && f.showsInstallationGone()
+		f.replaced = true
+	}
+
+	return f.withMachine(oj.opts.Store, known.Find(nodes[i], identity.Facts{}))
+}
+
+func (f targetFacts) withMachine(state *store.Store, found machines.Found) (_ targetFacts, err error) {
 	f.machine = found.Machine
-	f.replaced = !isListed
-	f.record, err = found.Record(oj.opts.Store)
+	f.record, err = found.Record(state)
 
 	return f, err
 }
@@ -120,18 +131,21 @@ func (f targetFacts) judge(target record.Target, until install.Goal) targetProgr
 
 	// Such a node looks like a running member, but only another wipe corrects it.
 	isWrong := install.Cause(f.record.Cause) == install.CauseInstalledDiffers
-	progress.emptied = !isWrong && (target.Emptied || f.showsInstallationGone())
+	progress.emptied = !isWrong && (target.Emptied || f.wasEmptied || f.showsInstallationGone())
 
-	isNew := progress.emptied || f.replaced
-	progress.reinstalled = isNew && isBroughtBack(f.record, until)
+	isUp := isBroughtBack(f.record, until)
+	progress.reinstalled = isUp && progress.emptied
+	progress.bootsOldDisk = isUp && !progress.emptied && f.replaced
 
 	return progress
 }
 
 // showsInstallationGone reports whether the machine has lost the installation that it had at the order.
 func (f targetFacts) showsInstallationGone() bool {
-	if f.replaced {
-		return false
+	if f.replaced { // a new mainboard still boots the old disk
+		wasInstalling := f.record.Reinstall || f.record.Attempts > 0
+
+		return f.record.SeenInMaintenance || wasInstalling && hasBootedInstallation(f.record)
 	}
 
 	// ConfiguredBy lasts as long as an installation does. One that the state did not know may only have been found since.

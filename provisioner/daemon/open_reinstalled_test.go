@@ -163,6 +163,35 @@ func TestI15AServerThatReplacesATargetIsInstalledWithoutItsWipe(t *testing.T) {
 	}
 }
 
+func TestI29AReinstallationStaysOpenForANewMainboardThatBootsTheOldDisk(t *testing.T) {
+	t.Parallel()
+	s := newOrderedSite(t, "J0", web.RunRequest{Reinstall: "n1"})
+
+	s.rackServer("M2")
+	s.storeWork(store.Node{Run: "J2", State: "Ready", ConfiguredBy: "J2"})
+	before := s.readLeft()
+
+	s.storeWork(store.Node{Run: "J3", State: "Ready", ConfiguredBy: "J3", Reinstall: true, Attempts: 1})
+	got := []string{before, s.readLeft()}
+
+	if diff := cmp.Diff([]string{"install", "nothing"}, got); diff != "" {
+		t.Errorf("what is left (-want +got):\n%s", diff)
+	}
+}
+
+func TestI29ANewMainboardDoesNotUndoAReinstallation(t *testing.T) {
+	t.Parallel()
+	s := newOrderedSite(t, "J0", web.RunRequest{Reinstall: "n1"})
+	s.storeWork(store.Node{Run: "J1", State: "Ready", ConfiguredBy: "J1", Reinstall: true, Attempts: 1})
+
+	s.rackServer("M2")
+	s.storeWork(store.Node{Run: "J2", State: "Ready", ConfiguredBy: "J2"})
+
+	if left := s.readLeft(); left != "nothing" {
+		t.Errorf("%s is left, want nothing", left)
+	}
+}
+
 func TestI29AProbeEndsAnInstallationThatHasGivenUpAHealthyNode(t *testing.T) {
 	t.Parallel()
 

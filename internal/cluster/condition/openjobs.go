@@ -6,6 +6,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -56,7 +57,12 @@ func (f Facts) describeOpenJob(j record.OpenJob) web.Blocker {
 	b := web.Blocker{Reason: j.Kind, Run: j.Run, Since: past.Finished, Command: rollout.ResumeCommand(f.Cluster)}
 	b.Nodes, _ = inventory.ParseHostlist(j.Nodes) // a rollout names none
 	b.Message = prefixed(rollout.NameJob(j.Kind, j.Run, j.Nodes)+" is unfinished", past.Error)
+	swapped := listSwapped(j)
 	switch {
+	case len(swapped) > 0 && len(swapped) == len(b.Nodes):
+		names := wording.FoldNames(swapped)
+		b.Message = rollout.NameJob(j.Kind, j.Run, j.Nodes) + " is unfinished: the hardware has changed since it was confirmed, so it has wiped nothing there"
+		b.Command = advice.Install.Of(f.Cluster, swapped...).With("--reinstall", names).String()
 	case j.Request == nil && j.Kind == record.KindRemoval:
 		b.Hint = "run `" + j.Command + "` with the flags of the first attempt, such as --dead"
 		b.Command = j.Command
@@ -75,6 +81,17 @@ func (f Facts) describeOpenJob(j record.OpenJob) web.Blocker {
 		b.Hint = "resume continues `" + j.Command + "`"
 	}
 	return f.offerGivingUp(b)
+}
+
+// listSwapped returns the targets whose wipe needs a new order.
+func listSwapped(j record.OpenJob) (names []string) {
+	for _, target := range j.Targets {
+		if target.BootsOldDisk && !target.Reinstalled {
+			names = append(names, target.Node)
+		}
+	}
+
+	return names
 }
 
 // offerGivingUp ends the hint of a job's blocker. For the pass of a rotation, unfinishedRotation has the offer.

@@ -42,6 +42,9 @@ type Target struct {
 	Emptied bool `json:"emptied,omitempty"`
 	// Reinstalled means that this job or another one has brought it back since, so that it is not wiped again.
 	Reinstalled bool `json:"reinstalled,omitempty"`
+	// BootsOldDisk means that another machine has its name, and runs an installation that no job has made since the order, as after
+	// a swap of the mainboard. The job has no permission to wipe that machine (I15).
+	BootsOldDisk bool `json:"bootsOldDisk,omitempty"`
 }
 
 // IsRollout reports whether the job is an upgrade, a config change, a reboot or a defragmentation.
