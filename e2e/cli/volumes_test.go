@@ -52,9 +52,9 @@ func TestI16ARemovalNamesEveryDiskAndNeedsConsentForAUsersVolume(t *testing.T) {
 			t.Errorf("with install: %s, health says %+v, %v\n%s", install, report, err, r.err)
 		}
 
-		warns := slices.ContainsFunc(report.Findings, func(f health.Finding) bool { return f.Code == "node-removed" && f.Node == "node-02" })
+		warns := slices.ContainsFunc(report.Removed, func(f health.Finding) bool { return f.Node == "node-02" })
 		if warns != (install == "true") {
-			t.Errorf("with install: %s, health has the findings %+v", install, report.Findings)
+			t.Errorf("with install: %s, health warns of %+v", install, report.Removed)
 		}
 	}
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -163,7 +162,7 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 		verdict += " and out of sync"
 	case report.Healthy && a.cloneIsStale.Load():
 		verdict += ", and only in sync with your outdated clone"
-	case report.Healthy && slices.ContainsFunc(report.Findings, isRemoval):
+	case report.Healthy && len(report.Removed) > 0:
 		verdict += ", but the inventory still asks for a removed node"
 	case report.Healthy:
 		verdict += " and in sync"
@@ -208,7 +207,7 @@ func (a *app) printUnmanaged(members []health.UnmanagedMember) {
 // and how close the cluster is to its limits.
 func printFindings(w io.Writer, report health.Report, wide bool) {
 	var remedies []trouble
-	for _, f := range report.Findings {
+	for _, f := range slices.Concat(report.Findings, report.Removed) {
 		switch {
 		case f.Status == health.Healthy:
 			say(w, "warning: %s\n", strings.TrimPrefix(f.Node+": "+f.Text, ": "))
@@ -237,8 +236,6 @@ func printFindings(w io.Writer, report health.Report, wide bool) {
 		}
 	}
 }
-
-func isRemoval(f health.Finding) bool { return f.Code == verdict.Removed }
 
 func ailing(nodes []health.Node) []health.Node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n health.Node) bool { return len(n.Problems) == 0 })

@@ -43,6 +43,9 @@ type Report struct {
 	Findings     []Finding           `json:"findings,omitempty"`
 	Etcd         []Database          `json:"etcd,omitempty"`
 	Certificates []talos.Certificate `json:"certificates,omitempty"`
+
+	// Removed has a warning for each node that has left the cluster, and whose file still has install: true.
+	Removed []Finding `json:"removed,omitempty"`
 }
 
 // Status returns the result of the last Inspect.
@@ -64,7 +67,7 @@ func (r *Cluster) Report(c Check, nodes []Node) Report {
 		}
 		report.Findings = append(report.Findings, f)
 	}
-	report.Findings = append(report.Findings, r.removed...)
+	report.Removed = r.removed
 	report.Status = verdict.StatusOf(report.Findings)
 	report.Healthy = report.Status == Healthy && !report.Drifted && !slices.ContainsFunc(nodes, func(n Node) bool { return len(n.Problems) > 0 })
 	return report
