@@ -91,7 +91,7 @@ var hints = []struct {
 	{ipmi.ErrVersion, "update the BMC's firmware, or omit bmc and power on the machine manually"},
 	{ipmi.ErrSuite, "enable one of them in the BMC's web UI, for the level of bmc.ipmiPrivilege (default: operator); the password was not tried"},
 	{ipmi.ErrNobody, "check bmc.address, that UDP reaches its port, and that IPMI over LAN is enabled"},
-	{ipmi.ErrNoAnswer, "check the network to the BMC, or reset the BMC; the machine keeps running"},
+	{ipmi.ErrNoAnswer, "check the network to the BMC and that the server has power, or reset the BMC, which does not restart the machine"},
 	{ipmi.ErrGarbled, "check the network to the BMC and retry, or update the BMC's firmware"},
 	{ErrSessionLimit, "close sessions on the BMC, or wait about 30 minutes until they time out"},
 	{errFingerprint, "if the BMC was replaced or its certificate renewed, read the new fingerprint in the BMC's web UI and update bmc.fingerprint; otherwise the connection to the BMC is being intercepted"},
@@ -99,7 +99,9 @@ var hints = []struct {
 	{errBadCertificate, "give the BMC a new certificate; if the serial number of this one is negative, GODEBUG=x509negativeserial=1 in the environment of provision accepts it"},
 	{errOldTLS, "update the BMC's firmware, or set bmc.legacyTLS: true"},
 	{errBodyTooLarge, "check that bmc.address is a server's own BMC, and its firmware version"},
-	{errSilent, "its web server seems to hang: reset the BMC, for example with `ipmitool mc reset cold`; the machine keeps running; if the BMC is only slow, raise bmc.timeout"},
+	{errSilent, "its web server seems to hang: reset the BMC, for example with `ipmitool mc reset cold`, " +
+		"which does not restart the machine; if the BMC is only slow, raise bmc.timeout"},
+	{errNoResponse, "check the network to the BMC and that the server has power" + tryIt + "; if the BMC is only slow, raise bmc.timeout"},
 	{ErrUnreachable, "check bmc.address, the network to it and that Redfish is enabled" + tryIt + "; use ipmi://host for a BMC without Redfish"},
 }
 
@@ -111,6 +113,9 @@ var errGaveUp = errors.New("timed out")
 
 // errSilent means that the web server of a BMC hangs.
 var errSilent = errors.New("it accepts connections but does not respond")
+
+// errNoResponse is a timeout without a new connection. The BMC may hang, be cut off, or have no power (I14).
+var errNoResponse = errors.New("it did not respond in time")
 
 // Error is an error of a BMC, for a person.
 type Error struct {
@@ -176,9 +181,6 @@ func unreachable(ctx context.Context, err error) error {
 	}
 	if kind := tlsKind(err); kind != nil {
 		return fmt.Errorf("%w: %w: %w", ErrUnreachable, kind, err)
-	}
-	if silent(err) {
-		return fmt.Errorf("%w: %w: %w", ErrUnreachable, errSilent, err)
 	}
 	return fmt.Errorf("%w: %w", ErrUnreachable, err)
 }

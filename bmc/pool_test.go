@@ -291,7 +291,7 @@ func TestABMCThatHangsLaterIsFoundOutOnce(t *testing.T) {
 	before := len(s.Requests())
 	s.Inject(redfishtest.Fault{Method: "GET", Action: redfishtest.Delay(time.Hour)})
 	all(make([]Config, blades), func(i int, _ Config) {
-		if _, err := clients[i].PowerState(t.Context()); !errors.Is(err, ErrUnreachable) || !errors.Is(err, errSilent) {
+		if _, err := clients[i].PowerState(t.Context()); !errors.Is(err, ErrUnreachable) || !errors.Is(err, errNoResponse) {
 			t.Errorf("error is %v", err)
 		}
 	})

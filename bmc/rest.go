@@ -127,8 +127,8 @@ func transient(err error) bool {
 	return errors.Is(err, ErrUnreachable) && !untrustworthy(err) && !errors.Is(err, errBodyTooLarge) && !silent(err)
 }
 
-// silent reports whether the BMC accepted a connection and then did not answer in time. It hangs,
-// and another try would take as long.
+// silent reports whether a request has used up its time without an answer. Another try would take
+// as long.
 func silent(err error) bool {
 	network, ok := errors.AsType[net.Error](err)
 	return ok && network.Timeout() && !neverConnected(err)
@@ -276,10 +276,18 @@ func (c *Client) send(ctx context.Context, r request) (answer, error) {
 	if rec.reused && ctx.Err() == nil {
 		err = fmt.Errorf("%w: %w", errStale, err)
 	}
-	err = unreachable(outer, err)
-	if errors.Is(err, errSilent) {
-		c.at.hung, c.at.hangUp = time.Now(), err
+	if context.Cause(outer) != nil || !silent(err) {
+		return answer{}, unreachable(outer, err)
 	}
+
+	kind := errNoResponse
+	if rec.accepted {
+		kind = errSilent
+	}
+
+	err = fmt.Errorf("%w: %w: %w", ErrUnreachable, kind, err)
+	c.at.hung, c.at.hangUp = time.Now(), err
+
 	return answer{}, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"net/http/httptrace"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/talos-provision/provision/internal/input/bmcaddr"
@@ -110,6 +111,8 @@ type recording struct {
 	answer answer
 	done   bool
 	reused bool // the connection was used before
+	// accepted means that a new TCP connection has succeeded. A reused one proves nothing, because it outlives a cut cable.
+	accepted bool
 }
 
 type recordingKey struct{}
@@ -157,10 +160,16 @@ func (g *guard) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // send makes one exchange and stores its answer. A redirect replaces it.
 func (g *guard) send(req *http.Request, rec *recording) (*http.Response, error) {
+	var accepted atomic.Bool // a dial has its own goroutine, which may outlive the request
 	req = req.WithContext(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
-		GotConn: func(i httptrace.GotConnInfo) { rec.reused = i.Reused },
+		TLSHandshakeStart: func() { accepted.Store(true) },
+		GotConn: func(i httptrace.GotConnInfo) {
+			rec.reused = i.Reused
+			accepted.Store(!i.Reused)
+		},
 	}))
 	resp, err := g.next.RoundTrip(req)
+	rec.accepted = accepted.Load()
 	if err != nil {
 		return nil, err
 	}
