@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/url"
@@ -15,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/input/bmcaddr"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/outofband"
 )
@@ -90,7 +92,10 @@ func accessTo(c bmc.Console, at *url.URL, t outofband.Target) consoleAccess {
 	access.Command = quotedWords(access.words)
 	if c.SwitchOn != nil {
 		words := []string{"curl", "-u", user, "-X", "PATCH", "-H", "Content-Type: application/json", "-H", "If-Match: *", "-d", c.SwitchOn.Body, at.String() + c.SwitchOn.Path}
+		key, isPinned := bmcaddr.ParseFingerprint(t.BMC.Fingerprint)
 		switch {
+		case isPinned: // curl checks the key in spite of -k
+			words = slices.Insert(words, 1, "-k", "--pinnedpubkey", "sha256//"+base64.StdEncoding.EncodeToString(key[:]))
 		case t.BMC.Insecure:
 			words = slices.Insert(words, 1, "-k")
 		case t.BMC.CAFile != "":
