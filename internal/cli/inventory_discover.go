@@ -61,6 +61,9 @@ Credentials and TLS settings come from the flags. Without them, they come from t
 with that bmc.address, or from _defaults.yaml. Settings that the defaults lack are saved
 in the new files, except passwords.
 
+With --pin, each BMC's key is saved instead of --insecure, and later commands accept only
+that key. Without --bmc, --pin queries the BMCs that the cluster's nodes already have.
+
 Writes are atomic per file, and never overwrite concurrent edits. Nothing is written if
 the resulting inventory would be invalid.
 
@@ -73,7 +76,8 @@ stopped; 2 usage, configuration or inventory error; 3 some machines are in confl
 and need your decision, and the others were written.`,
 		Example: `  provision inventory discover --bmc 10.99.0.0/28 --cluster k8s-prod
   provision inventory discover --bmc bmcs.txt --cluster k8s-prod --write
-  provision inventory discover --bmc 10.99.0.15 --cluster k8s-prod --install --complete --write`,
+  provision inventory discover --bmc 10.99.0.15 --cluster k8s-prod --install --complete --write
+  provision inventory discover --cluster k8s-prod --pin --write`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			f.changed = cmd.Flags().Changed
@@ -110,8 +114,10 @@ var clusterName = regexp.MustCompile(`^[^/\\\s._][^/\\\s]*$`)
 
 func (f discoverFlags) check(cluster string) error {
 	switch {
-	case f.bmcs == "":
+	case f.bmcs == "" && !f.pinsInventory():
 		return usageError("specify the BMCs: --bmc 10.0.0.0/28, a comma-separated list, or a file")
+	case f.pinsInventory() && f.changed("port"):
+		return usageError("--port only applies to the addresses of --bmc: omit it, or pass --bmc too")
 	case !clusterName.MatchString(cluster):
 		return usageError("--cluster %q is not a valid directory name: use a name without spaces or slashes", cluster)
 	case f.passwordEnv != "" && f.passwordFile != "":
@@ -136,6 +142,11 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 	if s.tree, err = a.growingInventory(s.config); err != nil {
 		return err
 	}
+	if f.pinsInventory() {
+		if err := f.takeBMCsOf(s.tree, a.flags.cluster); err != nil {
+			return err
+		}
+	}
 	if err := f.completion.prepare(ctx, s, f.changed); err != nil {
 		return err
 	}
@@ -144,6 +155,7 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 	if err != nil {
 		return err
 	}
+	adviseTrustFlags(seen)
 	d := &discoveryResult{app: a, dir: s.config.Inventory, stopped: stopped}
 	d.report, err = discovery.Propose(seen, s.tree, discovery.Options{
 		Inventory: s.config.Inventory, Cluster: a.flags.cluster, NameFormat: f.nameFormat, BMC: fields, Install: f.install, Pin: f.pin, Held: f.held,

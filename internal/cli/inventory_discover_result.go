@@ -146,6 +146,7 @@ func (d *discoveryResult) print(write bool, answered int) error {
 		}
 	}
 	d.printProblems()
+	d.printPinCommand()
 	if !write {
 		for _, c := range d.report.Changes {
 			say(d.out, "\n%s", lines(c.Diff()))

@@ -38,7 +38,8 @@ type Proposal struct {
 	// Repairs describe the values of a held node that Fields replace, because a part of its machine was swapped.
 	Repairs []string
 
-	attach bool // the node has no bmc.address yet
+	attach     bool // the node has no bmc.address yet
+	overwrites bool // one of Fields replaces a value of the file
 }
 
 // label returns the name of the machine in a report, which is its node or its BMC.
@@ -71,7 +72,7 @@ type Options struct {
 	BMC []Field
 	// Install marks new nodes install: true.
 	Install bool
-	// Pin gives each node without bmc.fingerprint that of the key which its BMC presented.
+	// Pin gives each node without bmc.fingerprint that of the key which its BMC presented. Its file keeps no insecure: true.
 	Pin bool
 	// Held names the nodes that a person holds, as cluster/name. Their files follow the machine behind their BMC.
 	Held map[string]bool
@@ -298,9 +299,7 @@ func (d *decider) fields(p *Proposal) {
 		p.Fields = append(p.Fields, d.options.BMC...)
 	}
 	add("bmc.system", has.BMC.System, p.System())
-	if d.options.Pin {
-		add("bmc.fingerprint", p.BMC.Fingerprint, p.fingerprint)
-	}
+	d.pinKey(p)
 	switch {
 	case p.Node == nil:
 	case d.options.Held[p.Node.ID()]:

@@ -135,15 +135,19 @@ func (p *Proposal) replace(key string, old []string, now ...string) {
 		p.Notes = append(p.Notes, fmt.Sprintf("the machine reports nothing in place of %s: delete that key from %s", key, p.File))
 	default:
 		p.Fields = append(p.Fields, Field{key, now})
+		p.overwrites = true
 		p.Repairs = append(p.Repairs, fmt.Sprintf("%s: %s -> %s", key, strings.Join(old, ", "), strings.Join(now, ", ")))
 	}
 }
 
 // readValue returns a key of a node's own file, or "". A file that cannot be read is reported when it is edited.
-func (d *decider) readValue(file, key string) string {
+func (d *decider) readValue(file string, path ...string) string {
 	content, _ := os.ReadFile(filepath.Join(d.options.Inventory, filepath.FromSlash(file)))
-	root, _ := readMapping(input.Editable(content))
-	if _, value := find(root, key); value != nil {
+	value, _ := readMapping(input.Editable(content))
+	for _, key := range path {
+		_, value = find(value, key)
+	}
+	if value != nil {
 		return value.Value
 	}
 	return ""

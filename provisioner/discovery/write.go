@@ -45,7 +45,7 @@ func (d *decider) changes() ([]Change, error) {
 				return nil, fmt.Errorf("read the file of %s: %w", p.Node.ID(), err)
 			}
 			edit := addFields
-			if len(p.Repairs) > 0 {
+			if p.overwrites {
 				edit = setFields
 			}
 			after, err := edit(input.Editable(before), p.Fields)
