@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -32,13 +33,19 @@ type remoteSite struct {
 // newRemoteSite starts a daemon that listens at the fleet's controller address.
 func newRemoteSite(t *testing.T, f *fleet.Fleet) remoteSite {
 	t.Helper()
+	return newRemoteSiteUntil(t, f, time.Now().AddDate(1, 0, 0))
+}
+
+// newRemoteSiteUntil is newRemoteSite with a certificate that expires at a given time.
+func newRemoteSiteUntil(t *testing.T, f *fleet.Fleet, end time.Time) remoteSite {
+	t.Helper()
 	host, _, err := net.SplitHostPort(f.Controller())
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := remoteSite{fleet: f, address: net.JoinHostPort(host, "9090")}
 	dir := t.TempDir()
-	cert, key := clitest.WriteCertificate(t, dir, host)
+	cert, key := clitest.WriteCertificateUntil(t, dir, host, end)
 	tokens := map[string]string{"admin": adminToken, "reader": readingToken, "wrong": "nobodys-token-0123456789"}
 	configs := map[string]*string{"admin": &s.admin, "reader": &s.reader, "wrong": &s.wrong}
 	for name, token := range tokens {

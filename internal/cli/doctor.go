@@ -30,8 +30,8 @@ for the nodes. It checks the interface and its addresses, and which programs hol
 boot ports. It probes the network for other DHCP servers. It checks the iPXE
 binaries, the Image Factory, the cache, the clock, and that only you can read the files
 with secrets. It checks the machine configs as a job does. It connects to every BMC of
-the inventory, or of one cluster, and to the backup storage. It changes nothing. As root
-it can check more.
+the inventory, or of one cluster, and to the backup storage. It checks when admin.certFile
+expires. It changes nothing. As root it can check more.
 
 Exit status: 0 ready, perhaps with warnings; 1 something would stop a job.`,
 		Example: `  provision doctor
@@ -61,6 +61,7 @@ func (a *app) doctor(ctx context.Context) error {
 	}
 	options.Pool = s.bmcs
 	found, clusters := s.checkInventory(&options)
+	found = append(found, examineCertificate(s.config.Admin)...)
 	configuration := diagnosis(&s.config)
 	if configuration.Result == doctor.Fail {
 		configuration.Hint = cmp.Or(proposeInit(a), configuration.Hint)

@@ -83,6 +83,7 @@ func (a *app) serve(ctx context.Context) (err error) {
 	}
 	var admin *web.Server
 	options.SettingsDrift = inventory.settings.drift
+	options.Checks = func() []web.Check { return append(s.config.Checks(), checkCertificate(admin)...) }
 	options.Contact = func() kubernetes.Contact { return s.contact(admin.Addr()) }
 	d, err := daemon.New(options)
 	if err != nil {
@@ -141,6 +142,10 @@ func (s *session) serveAll(ctx context.Context, d *daemon.Daemon, inventory *fol
 	group.Go(func() error { return hooks.Run(ctx) })
 	group.Go(func() error { return notifySystemd(ctx, d, s.log) })
 	group.Go(func() error { return s.reloadOnHUP(ctx, d, admin, inventory.settings) })
+	group.Go(func() error {
+		s.logDueCertificate(ctx, admin)
+		return nil
+	})
 	err := group.Wait()
 	if outer.Err() != nil && (err == nil || errors.Is(err, context.Canceled)) {
 		return nil // a service ends by a signal
@@ -258,6 +263,9 @@ func (s *session) adminServer(d *daemon.Daemon, count *metrics.Set) (*web.Server
 	})
 	if err != nil {
 		return nil, usageError("%v", err)
+	}
+	if server.Certificate() != nil {
+		registry.MustRegister(newCertificateMetric(server))
 	}
 	return server, nil
 }

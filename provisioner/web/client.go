@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -110,12 +111,20 @@ func (c *Client) unreachable(ctx context.Context, err error) error {
 		alert     tls.AlertError
 	)
 	switch {
+	case errors.As(err, &authority) && hasExpired(authority.UnverifiedCertificates):
+		hint = "the daemon's certificate has expired: on its host, renew admin.certFile, " +
+			"and send the daemon SIGHUP, as `sudo systemctl reload provision` does"
 	case errors.As(err, &authority):
 		hint = "specify the CA of the daemon's certificate, and use a name that is in the certificate"
 	case errors.As(err, &alert):
 		hint = "the daemon rejected the client certificate: specify one from a CA that it trusts"
 	}
 	return &Error{Code: CodeUnreachable, Message: fmt.Sprintf("no response from %s: %v", c.endpoint, err), Hint: hint, cause: err}
+}
+
+// hasExpired looks at the server's own certificate, because x509.Expired also stands for a CA's, and for one that is not valid yet.
+func hasExpired(chain []*x509.Certificate) bool {
+	return len(chain) > 0 && time.Now().After(chain[0].NotAfter)
 }
 
 // ask sends a request and reads the answer into a value. If that is nil, no answer is expected.

@@ -155,7 +155,7 @@ func (s *Server) dashboardURL(r *http.Request) (string, error) {
 func (s *Server) dashboardHost() string {
 	host, _, _ := net.SplitHostPort(s.opts.Listen) // New has checked it
 	everywhere := host == "" || net.ParseIP(host).IsUnspecified()
-	if cert := s.credentials.Load().certificate(); cert != nil && (everywhere || cert.VerifyHostname(host) != nil) {
+	if cert := s.Certificate(); cert != nil && (everywhere || cert.VerifyHostname(host) != nil) {
 		switch {
 		case len(cert.DNSNames) > 0 && !strings.Contains(cert.DNSNames[0], "*"):
 			return cert.DNSNames[0]

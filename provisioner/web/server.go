@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -136,6 +137,11 @@ func (s *Server) Addr() net.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.address
+}
+
+// Certificate returns the one that new connections get, or nil without TLS. Its file may be newer until Reload.
+func (s *Server) Certificate() *x509.Certificate {
+	return s.credentials.Load().certificate()
 }
 
 // Run serves until ctx ends. Then streams end at once, and other calls have Options.Grace to finish

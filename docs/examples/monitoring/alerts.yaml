@@ -40,6 +40,15 @@ groups:
       summary: '{{ $labels.instance }} cannot reach its state'
       description: 'The daemon starts no new work, and resumes automatically when etcd responds again. Check `etcdctl endpoint status` and the network to etcd.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionstateunreachable
+  - alert: ProvisionAdminCertificateExpires
+    expr: provision_admin_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The certificate of the daemon on {{ $labels.instance }} ends within 30 days, or has ended'
+      description: 'Once it has expired, no command on another host reaches the daemon, and neither does Prometheus. Renew `admin.certFile`, and send the daemon SIGHUP, as `sudo systemctl reload provision` does.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionadmincertificateexpires
 - name: provision-inventory
   rules:
   - alert: ProvisionInventoryRefused

@@ -770,6 +770,26 @@ tests:
         summary: 'etcd of prod has 85% of its quota'
         description: 'At its quota, etcd takes no more writes. `provision cluster defrag prod` frees the unused space. If `provision_etcd_db_in_use_bytes` is close to the quota too, raise `cluster.etcd.extraArgs.quota-backend-bytes`.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionetcdnearlyfull'
+- name: the certificate of a daemon enters its last 30 days
+  interval: 1m
+  input_series:
+  - series: 'provision_admin_certificate_expiry_timestamp_seconds{instance="10.0.0.10:9090",job="provision"}'
+    values: '2592600x40'
+  alert_rule_test:
+  - eval_time: 20m
+    alertname: ProvisionAdminCertificateExpires
+    exp_alerts: []
+  - eval_time: 30m
+    alertname: ProvisionAdminCertificateExpires
+    exp_alerts:
+    - exp_labels:
+        instance: '10.0.0.10:9090'
+        job: 'provision'
+        severity: 'warning'
+      exp_annotations:
+        summary: 'The certificate of the daemon on 10.0.0.10:9090 ends within 30 days, or has ended'
+        description: 'Once it has expired, no command on another host reaches the daemon, and neither does Prometheus. Renew `admin.certFile`, and send the daemon SIGHUP, as `sudo systemctl reload provision` does.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionadmincertificateexpires'
 - name: a certificate that enters its last 30 days, and one with a year left
   interval: 1m
   input_series:

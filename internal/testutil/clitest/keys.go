@@ -22,12 +22,18 @@ import (
 // WriteCertificate writes a certificate for an address, and its key. It returns both files.
 func WriteCertificate(t *testing.T, dir, host string) (certFile, keyFile string) {
 	t.Helper()
+	return WriteCertificateUntil(t, dir, host, time.Now().AddDate(1, 0, 0))
+}
+
+// WriteCertificateUntil is WriteCertificate for one that expires at a given time.
+func WriteCertificateUntil(t *testing.T, dir, host string, end time.Time) (certFile, keyFile string) {
+	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "provision"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "provision"}, NotBefore: end.AddDate(-2, 0, 0), NotAfter: end,
 		IPAddresses: []net.IP{net.ParseIP(host)}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
