@@ -112,7 +112,7 @@ func (s *session) runningDaemon(ctx context.Context) (*web.Client, error) {
 // explainNoDaemon says how to reach the daemon that the inventory names, if it names one.
 func (s *session) explainNoDaemon() error {
 	if others, _ := s.findOtherDaemons(); len(others) > 0 {
-		return &statusError{exitFailed, "not connected to the daemon on " + others[0].Host + "\n" + s.remedyForManaged(others[0].Contact())}
+		return &statusError{exitFailed, "not connected to the daemon on " + others[0].Host + "\n" + s.remedyForNamed(others[0])}
 	}
 	return errNoDaemon()
 }

@@ -38,7 +38,8 @@ func (s *session) explainManaged(err error) error {
 func (s *session) remedyForManaged(c kubernetes.Contact) string {
 	if c.Server == "" {
 		words := slices.Concat(s.commandWithout("config", "token-file"), flagWords("config", c.Config), flagWords("state", c.StateDir))
-		return fmt.Sprintf("Its admin.listen does not allow --server from other hosts. Run this on %s, as a user with access to its state: `%s`", c.Host, quotedWords(words))
+		return fmt.Sprintf("No URL of it is known for other hosts. Run this on %s, as a user with access to its state: `%s`",
+			c.Host, quotedWords(words))
 	}
 	credentials := ""
 	if client := s.config.Client; client.TokenFile == "" && client.CertFile == "" {

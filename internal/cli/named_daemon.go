@@ -82,11 +82,26 @@ func (s *session) checkOwnState(n need) error {
 	}
 	var text strings.Builder
 	for _, d := range others {
-		fmt.Fprintf(&text, "the daemon on %s has the holds, suspensions and jobs of this inventory, and this command is not connected to it\n%s\n", d.Host, s.remedyForManaged(d.Contact()))
+		fmt.Fprintf(&text, "the daemon on %s has the holds, suspensions and jobs of this inventory, and this command is not connected to it\n%s\n",
+			d.Host, s.remedyForNamed(d))
 	}
 	file := rootForReports(filepath.Join(s.config.Inventory, controllers.DaemonsFile))
 	fmt.Fprintf(&text, "Nothing was changed. If that daemon is new, start it first. If it is gone for good, delete %s. In an emergency, add --ignore-controller.", file)
 	return &statusError{exitRefused, text.String()}
+}
+
+// remedyForNamed is remedyForManaged for an entry of the inventory, which may be older than the daemon's admin API.
+func (s *session) remedyForNamed(d controllers.Daemon) string {
+	remedy := s.remedyForManaged(d.Contact())
+	if d.Server != "" {
+		return remedy
+	}
+
+	// Without backquotes, the reader's own flags are not added.
+	save := wording.Command("provision", "serve", "config", "--out", cmp.Or(d.Config, "FILE"))
+
+	return fmt.Sprintf("%s\nIf its admin API is open, %s lacks the URL. Run this in a clone on %s, and commit and push that file: %s",
+		remedy, controllers.DaemonsFile, d.Host, save)
 }
 
 func (a *app) warnOnce(format string, args ...any) {
