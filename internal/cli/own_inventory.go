@@ -92,7 +92,7 @@ func (s *session) compareWithDaemon(ctx context.Context, info web.InventoryInfo,
 	case checkout.Head(folder) == "":
 		return localDifference{text: "is not in a readable git repository, and may differ from the daemon's commit", previewsLocally: s.namesInventory()}
 	}
-	difference := s.compareWithCommit(folder, info.Commit.Hash, rewritten)
+	difference := s.compareWithCommit(folder, info, rewritten)
 	if difference.text == "" {
 		s.adviseNamingDaemon(info.DaemonEntry)
 	}
@@ -109,9 +109,11 @@ func compareDirectories(ctx context.Context, folder string, info web.InventoryIn
 	return localDifference{text: "differs from the daemon's", previewsLocally: hasCluster}
 }
 
-func (s *session) compareWithCommit(folder, commit, rewritten string) localDifference {
+func (s *session) compareWithCommit(folder string, info web.InventoryInfo, rewritten string) localDifference {
+	commit := info.Commit.Hash
 	tree, _, _ := inventory.Load(folder) // an invalid inventory differs in its own files
-	files, err := findChangedFiles(folder, commit, cmp.Or(tree, &inventory.Tree{}), s.flags.cluster)
+	tree = cmp.Or(tree, &inventory.Tree{})
+	files, err := findChangedFiles(folder, commit, tree, s.flags.cluster)
 	if err != nil {
 		s.cloneIsStale.Store(true)
 		return localDifference{fmt.Sprintf("lacks the daemon's commit %.12s", commit), true, "run `git pull`"}
@@ -131,7 +133,22 @@ func (s *session) compareWithCommit(folder, commit, rewritten string) localDiffe
 		s.cloneIsStale.Store(true)
 		return localDifference{text, true, "it is behind the daemon's branch, so run `git pull`"}
 	}
+	if s.hasRejectedFiles(folder, tree, info.Refused) {
+		const remedy = "the daemon has rejected the pushed commit %.12s, so take the next step that `provision status` prints"
+		return localDifference{text, true, fmt.Sprintf(remedy, info.Refused.Generation)}
+	}
 	return localDifference{text, true, "commit your changes and push them to the daemon's branch, or set them aside"}
+}
+
+// hasRejectedFiles reports whether a cluster's files are as in the commit that a daemon has rejected, so that there is nothing to push.
+func (s *session) hasRejectedFiles(folder string, tree *inventory.Tree, refused *web.Refusal) bool {
+	if refused == nil || refused.Generation == "" {
+		return false
+	}
+
+	changed, err := findChangedFiles(folder, refused.Generation, tree, s.flags.cluster)
+
+	return err == nil && len(changed) == 0
 }
 
 // findChangedFiles returns the absolute paths of a cluster's files that are not as in a commit. Ignored files do not count,
