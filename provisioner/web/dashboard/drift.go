@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -36,8 +37,10 @@ type drift struct {
 	Cluster string
 	Node    string    // empty for the whole cluster
 	Time    time.Time // zero if the daemon has no comparison
-	// Outdated means that git has an inventory that was not compared: a newer or a refused one.
+	// Outdated means that git may have an inventory that was not compared: a newer or a refused one.
 	Outdated bool
+	// GitIsDown means that nobody knows whether git has changed (I14).
+	GitIsDown bool
 	// Stale means that the comparison is too old, or that nodes have changed since. Synced is only set for one node.
 	Stale, Synced bool
 	// Compared is a number of the cluster's nodes, also for one node.
@@ -69,6 +72,7 @@ type driftChange struct {
 func driftOf(now *snapshot, cluster, node string) drift {
 	d := drift{Cluster: cluster, Node: node}
 	c, differing := now.comparison(cluster), map[string]bool{}
+	d.GitIsDown = isGitDown(now.inventory)
 	d.Outdated = now.inventory != nil && (now.inventory.Refused != nil || c.Time.Before(now.inventory.Loaded))
 	changed := func(name string) bool { return cmp.Or(now.node(cluster, name), &nodeRow{}).Sync.Changed }
 	d.Synced = cmp.Or(now.node(cluster, node), &nodeRow{}).Sync.Status == web.Synced
@@ -106,6 +110,11 @@ func driftOf(now *snapshot, cluster, node string) drift {
 	return d
 }
 
+// isGitDown reports whether the daemon's last fetch has failed. It has then refused no commit.
+func isGitDown(info *web.InventoryInfo) bool {
+	return info != nil && info.Refused != nil && info.Refused.Reason == string(source.Unreachable)
+}
+
 // changesOf puts the nodes with the same difference together.
 func changesOf(nodes []web.RolloutNode) listed[driftChange] {
 	var changes []driftChange
@@ -139,6 +148,8 @@ func (d drift) Outcome() outcome {
 		return outcome{groupNew, "unknown: not compared with git"}
 	case len(d.Unknown.Items) > 0:
 		return outcome{groupHeld, "unknown: not fully compared with git"}
+	case d.GitIsDown:
+		return outcome{groupNew, "unknown: git is unreachable"}
 	case d.Outdated:
 		return outcome{groupNew, "unknown: git has changed"}
 	case d.Stale:

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -117,5 +118,24 @@ func TestAClusterWithAMemberWithoutAFileIsOutOfSync(t *testing.T) {
 	p.says("/clusters/k8s-prod", member.Text(), member.Command)
 	if said := p.says("/nodes/k8s-prod/node-01"); strings.Contains(said, member.Name) {
 		t.Errorf("the page of node-01 has the drift of another member: %s", said)
+	}
+}
+
+func TestI14AGitServerThatIsDownIsNotSaidToHaveChanged(t *testing.T) {
+	t.Parallel()
+	for reason, isDown := range map[source.Reason]bool{source.Unreachable: true, source.Invalid: false} {
+		data := ofTwelve()
+		data.Comparisons = []web.Comparison{{Cluster: "k8s-prod", Time: moment, Nodes: 6}}
+		data.Inventory.Refused = &web.Refusal{Reason: string(reason), Time: moment}
+		p := serve(t, data, nil)
+
+		for _, path := range []string{"/", "/clusters/k8s-prod", "/inventory"} {
+			said := p.says(path)
+			saysDown := strings.Contains(said, "is unreachable")
+			saysChanged := strings.Contains(said, "git has changed") || strings.Contains(said, "Inventory refused")
+			if saysDown != isDown || saysChanged == isDown {
+				t.Errorf("with the reason %s, %s says: %s", reason, path, said)
+			}
+		}
 	}
 }

@@ -35,6 +35,7 @@ func funcs(o Options, files checksums) template.FuncMap {
 		"health":      healthOutcome,
 		"healthEvent": func(h string) outcome { return healthOutcome(lifecycle.Health(h)) },
 		"sync":        syncOutcome,
+		"isGitDown":   isGitDown,
 		"sources":     func() [sourceCount]string { return sourceNames },
 		"columns":     nodeColumns,
 		"words":       func(s string) []string { return strings.Split(s, " ") },

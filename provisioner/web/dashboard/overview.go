@@ -69,7 +69,7 @@ func (s *site) navigation(ctx context.Context) navigation {
 	if err != nil {
 		return navigation{}
 	}
-	n := navigation{Unknown: len(now.unknown), Running: len(activeRuns(now))}
+	n := navigation{Unknown: len(now.unknown), Running: len(activeRuns(now)), GitIsDown: isGitDown(now.inventory)}
 	for _, c := range now.collisions {
 		if len(c.Frozen) > 0 { // the others are normal, such as the boards of a chassis that share its serial
 			n.Collisions++

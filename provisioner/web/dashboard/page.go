@@ -77,7 +77,10 @@ type layout struct {
 }
 
 // navigation has the numbers in the navigation.
-type navigation struct{ Unknown, Collisions, Refused, Running int }
+type navigation struct {
+	Unknown, Collisions, Refused, Running int
+	GitIsDown                             bool
+}
 
 func (s *site) render(name string, data any) (template.HTML, error) {
 	var b bytes.Buffer
