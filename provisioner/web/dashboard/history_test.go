@@ -2,6 +2,7 @@ package dashboard_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -76,4 +77,18 @@ func TestTheOpenPageOfARemovalShowsItsEnd(t *testing.T) {
 		d.History = []store.Past{{ID: "r", Cluster: "k8s-prod", Kind: "removal", Started: moment, Finished: moment, Outcome: store.PastFailed, Error: "it burns"}}
 	}, store.Event{Run: "r", Cluster: "k8s-prod", Node: "node-03", State: "Failed"})
 	until(t, "the error of the removal", func() bool { return strings.Contains(f.news(), "it burns") })
+}
+
+func TestTheHistoryFoldsAnErrorAway(t *testing.T) {
+	t.Parallel()
+	data := ofTwelve()
+	data.History = []store.Past{{ID: "r", Cluster: "k8s-prod", Started: moment, Outcome: store.PastFailed, Error: "it burns"}}
+	page := serve(t, data, nil).get("/runs")
+
+	// Only a fold with an id stays open when its row is updated.
+	folded := regexp.MustCompile(`(?s)<details id="[^"]+"><summary>[^<]*</summary>.*?</details>`)
+	unfolded := folded.ReplaceAllString(page, "")
+	if !strings.Contains(page, "it burns") || strings.Contains(unfolded, "it burns") {
+		t.Errorf("the error is missing, or not folded: %s", page)
+	}
 }

@@ -68,7 +68,7 @@ func TestEachPageSaysWhatIsKnown(t *testing.T) {
 		"/nodes/k8s-stage/node-04/hardware": {"Hardware of node-04", "Memory 256 GiB", "BIOS 2.1", "960 GB NVMe SSD", "The BMC reported none"},
 		"/nodes/k8s-stage/node-04/log":      {"Kernel log of node-04", "NIC Link is Up 10 Gbps"},
 		"/clusters/k8s-prod": {"Fleet k8s-prod", "6 nodes", "node-05 ○ Not a member – ‖ Held", "already configured : to wipe and reinstall it, pass it to --reinstall", "10.20.0.6", "on hold", "installation in progress", "2 min ago usually 4 min",
-			"2026-11-17 21:30 upgrade to v1.13.9 ✕ stopped, 1 of 6 failed a node failed to upgrade 6 11 min user alice"},
+			"2026-11-17 21:30 upgrade to v1.13.9 ✕ stopped, 1 of 6 failed Error a node failed to upgrade 6 11 min user alice"},
 		"/nodes/k8s-stage/node-04":  {"✕ Failed since 2026-11-30 21:24:07 UTC 5 min ago", "no DHCP seen no DHCP request of this machine within 15 minutes", "What to do: check that the node's first network port", "Power cycles in this job 2", "k8s-stage/node-04.yaml", "It has not requested one."},
 		"/nodes/k8s-prod/node-03":   {"BMC : it is the node's machine: board serial VM102S000002 matches", "Serial VM102S000002 S166000000 S166000000 S166000000 = equal to its board serial", "Talos version v1.13.9 – – v1.13.9 = equal", "is claimed by k8s-prod/node-02 and k8s-prod/node-03", "Told to install : its run waits for it", "#!ipxe # node-03 of k8s-prod kernel http://10.20.0.1:8080/assets", "21:27:45 ◐ Booting requested its boot script", "Hold this node"},
 		"/nodes/k8s-prod/node-04":   {"on hold memory is being replaced, ticket 4711 by user alice, 2026-11-30 18:30:00 UTC 3 h 0 min ago", "Release this node"},
