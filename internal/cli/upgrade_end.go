@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -83,7 +84,7 @@ func (s *session) tellAbandonedRollout(info web.UpgradeInfo) error {
 			say(s.out, "%s was left in state %s (%s); check it\n", n.Node, rollout.Of(result.Software).Label(string(n.State), n.Message), n.Message)
 		}
 		if n.Cordoned {
-			say(s.out, "%s stays cordoned: uncordon it with `kubectl uncordon %s`\n", n.Node, n.KubernetesName)
+			say(s.out, "%s stays cordoned: uncordon it with %s\n", n.Node, wording.InlineCommand("kubectl", "uncordon", n.KubernetesName))
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -194,7 +195,8 @@ func (c *Controller) uncordon(ctx context.Context, r *run, patient bool, due fun
 			_, err = c.opts.Store.UpdateCluster(cluster.ID, func(c *record.Cluster) { c.Cordons = withoutCordon(c.Cordons, cordon) })
 		}
 		if err != nil {
-			failures = errors.Join(failures, fmt.Errorf("%w; run this again without --reinstall, or `kubectl uncordon %s`", err, cordon.Object))
+			uncordon := wording.InlineCommand("kubectl", "uncordon", cordon.Object)
+			failures = errors.Join(failures, fmt.Errorf("%w; run this again without --reinstall, or %s", err, uncordon))
 		}
 	}
 	return failures

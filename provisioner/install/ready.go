@@ -121,18 +121,24 @@ func (n *node) readyFailed(ctx context.Context) (transition, error) {
 	if causes := readCauses(ctx, n); causes != "" {
 		failure.Err = fmt.Errorf("%w; %s", failure.Err, causes)
 	}
+
+	talosctl := func(words ...string) string { return advice.Talosctl(words...).For(advice.Subject{Host: n.host()}) }
+
 	switch crashes := n.waiting.crashes; {
 	case len(crashes) > 0 && crashes[0].Service == "kubelet": // Talos has no log of it before its image is pulled
-		failure.Hint = "check kubernetesVersion and the kubelet's settings for the error that Talos reports; `talosctl dmesg --nodes " + n.host() +
-			"` has more; after a correction, " + advice.Install.Of(n.Cluster).Inline() + " continues"
+		failure.Hint = "check kubernetesVersion and the kubelet's settings for the error that Talos reports; " + talosctl("dmesg") +
+			" has more; after a correction, " + advice.Install.Of(n.Cluster).Inline() + " continues"
 	case len(crashes) > 0:
-		failure.Hint = fmt.Sprintf("check the machine config for the error that Talos reports; `talosctl logs %s --nodes %s` has the whole log; retry to continue waiting", crashes[0].Service, n.host())
+		failure.Hint = "check the machine config for the error that Talos reports; " + talosctl("logs", crashes[0].Service) +
+			" has the whole log; retry to continue waiting"
 	case len(n.waiting.failures) > 0:
-		failure.Hint = "fix the machine config for the error that Talos reports; `talosctl logs controller-runtime --nodes " + n.host() + "` has the whole log; retry to continue waiting"
+		failure.Hint = "fix the machine config for the error that Talos reports; " + talosctl("logs", "controller-runtime") +
+			" has the whole log; retry to continue waiting"
 	case n.waiting.unregistered:
 		failure.Hint = "it has not registered with Kubernetes: check that it can pull " + cmp.Or(n.config.Images()[talos.Kubelet], "the kubelet") +
 			", its time servers, the cluster's endpoint and the flags of the API server; " +
-			"`talosctl logs controller-runtime --nodes " + n.host() + "` has Talos' errors; after a correction, " + advice.Install.Of(n.Cluster).Inline() + " continues"
+			talosctl("logs", "controller-runtime") + " has Talos' errors; after a correction, " +
+			advice.Install.Of(n.Cluster).Inline() + " continues"
 	case !n.c.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
 		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see " + advice.Bootstrap.Of(n.Cluster).With("--dry-run").Inline() + ", check the CNI's pods and retry"
 	case !n.c.bringsNetwork(n.Cluster):

@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -192,7 +193,8 @@ func cannotWipe(n inventory.Node) *Failure {
 		f.Hint = "fix the schematic in the inventory and retry"
 		return f
 	}
-	f.Hint = fmt.Sprintf("wipe its disk with `talosctl reset --nodes %s --graceful --reboot=false` and its cluster's talosconfig, then retry", cmp.Or(n.IP, n.Name))
+	reset := wording.InlineCommand("talosctl", "reset", "--nodes", cmp.Or(n.IP, n.Name), "--graceful", "--reboot=false")
+	f.Hint = "wipe its disk with " + reset + " and its cluster's talosconfig, then retry"
 	return f
 }
 

@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 const (
@@ -58,7 +60,8 @@ func (c *Cluster) RunJobManifest(ctx context.Context, m Manifest, poll time.Dura
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	if errors.Is(err, errJobFailed) && !j.hasPublicLog() {
-		return fmt.Errorf("run the Job %s/%s: %w; its log may contain secrets: read it with `kubectl logs --namespace %[1]s --all-containers job/%[2]s`", j.namespace, j.name, err)
+		logs := wording.InlineCommand("kubectl", "logs", "--namespace", j.namespace, "--all-containers", "job/"+j.name)
+		return fmt.Errorf("run the Job %s/%s: %w; its log may contain secrets: read it with %s", j.namespace, j.name, err, logs)
 	}
 	if err != nil {
 		err = fmt.Errorf("run the Job %s/%s: %w%s", j.namespace, j.name, err, j.output(cleanup))

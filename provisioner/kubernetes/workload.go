@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
@@ -121,7 +122,8 @@ func (wr *workloadRestart) explain(ctx context.Context, obstacle error) error {
 	pod := refused.pod
 	all, err := budgets.listIn(ctx, wr.cluster, pod.Namespace, metav1.ListOptions{})
 	if blocker, blocked := (&snapshot{budgets: all}).guarded(pod, Blocker{Pod: nameOf(pod)}); err == nil && blocked {
-		return fmt.Errorf("cannot evict the pod %s; to restart it in spite of that, run `kubectl delete pod --namespace %s %s`, and retry", blocker, pod.Namespace, pod.Name)
+		deletion := wording.InlineCommand("kubectl", "delete", "pod", "--namespace", pod.Namespace, pod.Name)
+		return fmt.Errorf("cannot evict the pod %s; to restart it in spite of that, run %s, and retry", blocker, deletion)
 	}
 	return obstacle
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // Problems with the client certificate of a talosconfig, for errors.Is.
@@ -29,7 +31,8 @@ func (a *Access) Faults(now time.Time) []error {
 			ErrAccessExpired, a.NotAfter.UTC().Format(time.DateOnly))}
 	}
 	var faults []error
-	renew := fmt.Sprintf("generate a new talosconfig: `talosctl config new talosconfig.new --talosconfig %s --context %s --nodes CONTROLPLANE`", a.File, a.Context)
+	renew := "generate a new talosconfig: " + wording.InlineCommand(
+		"talosctl", "config", "new", "talosconfig.new", "--talosconfig", a.File, "--context", a.Context, "--nodes", "CONTROLPLANE")
 	if a.NotAfter.Sub(now) < soon {
 		faults = append(faults, fmt.Errorf("%w, on %s; %s", ErrAccessExpires, a.NotAfter.UTC().Format(time.DateOnly), renew))
 	}

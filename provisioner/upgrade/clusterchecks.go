@@ -1,6 +1,10 @@
 package upgrade
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/talos-provision/provision/internal/util/wording"
+)
 
 // clusterFindings returns the reasons that concern the whole cluster, and not a single node.
 func (p planner) clusterFindings(plan Plan) []Finding {
@@ -36,7 +40,7 @@ func leftCordonedFindings(plan Plan) []Finding {
 		}
 		if k := n.machine.Kubernetes; n.isCordonedControlPlane() && slices.ContainsFunc(drained, overtakes) {
 			f := Find(CodeControlPlaneLeftOut, n.Node, "it is a control plane that is still cordoned, and a second one would be drained before it is back in service")
-			f.Hint = "check the node, and then run `kubectl uncordon " + k.Name + "`"
+			f.Hint = "check the node, and then run " + wording.InlineCommand("kubectl", "uncordon", k.Name)
 			found = append(found, f)
 		}
 	}

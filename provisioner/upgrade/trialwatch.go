@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/guard"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -232,7 +233,8 @@ func (t *trial) unassignedAddresses(now talos.Effects) string {
 func (t *trial) unmountedVolume(now talos.Effects) string {
 	for _, id := range slices.Sorted(maps.Keys(now.Unmounted)) {
 		if t.before.Unmounted[id] == "" {
-			return "its volume " + id + " is " + now.Unmounted[id] + " (see `talosctl get volumestatus " + id + " -o yaml`)"
+			status := wording.InlineCommand("talosctl", "get", "volumestatus", id, "-o", "yaml")
+			return "its volume " + id + " is " + now.Unmounted[id] + " (see " + status + ")"
 		}
 	}
 	return ""

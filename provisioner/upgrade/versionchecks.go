@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -129,7 +130,9 @@ func (m Machine) versionFinding(code Code, fault versions.Fault, stop Version, c
 	}
 	storage := cluster.EtcdStorage
 	f := Find(code, m.Name, "with Talos %s it would start %s", stop, fault)
-	f.Hint = fmt.Sprintf("take an etcd snapshot, run `talosctl -n %s etcd downgrade enable 3.%d` once, and wait until `talosctl etcd status` shows that storage version on all control planes", m.Host, storage-1)
+	downgrade := wording.InlineCommand("talosctl", "-n", m.Host, "etcd", "downgrade", "enable", fmt.Sprintf("3.%d", storage-1))
+	f.Hint = "take an etcd snapshot, run " + downgrade +
+		" once, and wait until `talosctl etcd status` shows that storage version on all control planes"
 	if pinned := (versions.Node{Talos: stop.String(), Images: versions.Images{versions.Etcd: fmt.Sprintf("3.%d", storage)}}); versions.Check(pinned, cluster) == nil {
 		f.Hint += fmt.Sprintf("; or pin cluster.etcd.image to the running etcd 3.%d on all control planes, and apply that config first", storage)
 	}

@@ -3,6 +3,8 @@ package workloads
 import (
 	"fmt"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // MostExplained is how many shortages of a Comparison get a Reason.
@@ -54,11 +56,11 @@ func (s Shortage) String() string {
 func (s Shortage) InspectCommand() string {
 	switch {
 	case s.Pod == "":
-		return "kubectl describe " + s.arguments()
+		return wording.Command("kubectl", "describe", "--namespace", s.Namespace, s.formatResource())
 	case s.Crashed != "":
-		return "kubectl logs --namespace " + s.Namespace + " " + s.Pod + " --container " + s.Crashed
+		return wording.Command("kubectl", "logs", "--namespace", s.Namespace, s.Pod, "--container", s.Crashed)
 	}
-	return "kubectl describe --namespace " + s.Namespace + " pod/" + s.Pod
+	return wording.Command("kubectl", "describe", "--namespace", s.Namespace, "pod/"+s.Pod)
 }
 
 // Describe returns "" if nothing is short. A message of the kubelet may quote the machine config, so it is redacted (I9).
@@ -81,7 +83,7 @@ func (c Comparison) Advise() string {
 	first := c.Shortages[0]
 	advice := "find the cause with `" + first.InspectCommand() + "`"
 	if c.Cordoned && first.Pod != "" && first.PodNode == "" {
-		advice = "the pod may need this node, which someone else has cordoned: `kubectl uncordon " + c.Node + "`"
+		advice = "the pod may need this node, which someone else has cordoned: " + wording.InlineCommand("kubectl", "uncordon", c.Node)
 	}
 	return advice + "; to accept that this workload may go down on every node, in all rollouts until you remove the annotation, run `" + first.SkipCommand() + "`"
 }

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // SkipAnnotation with the value "true" on a workload accepts that it has fewer Ready pods.
@@ -52,21 +54,21 @@ func (r Ref) String() string { return r.Kind + " " + r.Namespace + "/" + r.Name 
 
 // SkipCommand returns the command that sets SkipAnnotation.
 func (r Ref) SkipCommand() string {
-	return "kubectl annotate --overwrite " + r.arguments() + " " + SkipAnnotation + "=true"
+	return wording.Command("kubectl", "annotate", "--overwrite", "--namespace", r.Namespace, r.formatResource(), SkipAnnotation+"=true")
 }
 
 // UnskipCommand returns the command that removes SkipAnnotation.
 func (r Ref) UnskipCommand() string {
-	return "kubectl annotate " + r.arguments() + " " + SkipAnnotation + "-"
+	return wording.Command("kubectl", "annotate", "--namespace", r.Namespace, r.formatResource(), SkipAnnotation+"-")
 }
 
-// arguments include the group, because several operators have a kind such as Cluster.
-func (r Ref) arguments() string {
+// formatResource includes the group, because several operators have a kind such as Cluster.
+func (r Ref) formatResource() string {
 	resource := strings.ToLower(r.Kind)
 	if group, _, has := strings.Cut(r.APIVersion, "/"); has {
 		resource += "." + group
 	}
-	return "--namespace " + r.Namespace + " " + resource + "/" + r.Name
+	return resource + "/" + r.Name
 }
 
 // Baseline has the workloads with a Ready pod on a node before its change. It is stored, so that it survives a kill.

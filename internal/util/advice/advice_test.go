@@ -27,6 +27,7 @@ func TestAHintNamesItsSubjectOrShowsPlaceholders(t *testing.T) {
 	for subject, want := range map[advice.Subject]string{
 		{Cluster: "prod", Node: "n1", Host: "10.0.0.1"}: "`provision release n1 --cluster prod`, `talosctl reboot --endpoints 10.0.0.1 --nodes 10.0.0.1`",
 		{}: "`provision release NODE --cluster NAME`, `talosctl reboot --endpoints HOST --nodes HOST`",
+		{Cluster: "prod", Node: "n1", Host: "a;b"}: "`provision release n1 --cluster prod`, `talosctl reboot --endpoints 'a;b' --nodes 'a;b'`",
 	} {
 		if got := hint.For(subject); got != want {
 			t.Errorf("got %s, want %s", got, want)

@@ -3,7 +3,9 @@ package advice
 import (
 	"cmp"
 	"fmt"
-	"strings"
+	"slices"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // Subject is what a hint is about. Names that it lacks appear as placeholders, as in the reference.
@@ -47,14 +49,16 @@ func (v Verb) OnNode(flags ...string) Hint {
 // Talosctl is a command of talosctl for the subject's host, as a part of a hint.
 func Talosctl(words ...string) Hint {
 	return func(s Subject) string {
-		return "`talosctl " + strings.Join(words, " ") + " --nodes " + cmp.Or(s.Host, anyHost) + "`"
+		nodes := []string{"--nodes", cmp.Or(s.Host, anyHost)}
+		return wording.InlineCommand(slices.Concat([]string{"talosctl"}, words, nodes)...)
 	}
 }
 
 // TalosctlDirect is Talosctl without the detour through a control plane, which may be down.
 func TalosctlDirect(words ...string) Hint {
 	return func(s Subject) string {
-		return Talosctl(strings.Join(words, " "), "--endpoints", cmp.Or(s.Host, anyHost)).For(s)
+		endpoints := []string{"--endpoints", cmp.Or(s.Host, anyHost)}
+		return Talosctl(slices.Concat(words, endpoints)...).For(s)
 	}
 }
 

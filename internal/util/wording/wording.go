@@ -23,3 +23,6 @@ func Command(words ...string) string {
 	}
 	return strings.Join(quoted, " ")
 }
+
+// InlineCommand returns a Command as it stands in a sentence.
+func InlineCommand(words ...string) string { return "`" + Command(words...) + "`" }

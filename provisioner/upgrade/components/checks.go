@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -45,7 +46,7 @@ func (r *Runner) nodeFindings(m machine, stops []upgrade.Version) []upgrade.Find
 			f := upgrade.Find(upgrade.CodeComponentImage, m.Name, "its %s image is %s, which has no release version as its tag", c, spec.Image)
 			example := releaseOf(spec.Image, v)
 			found = append(found, variant(f, upgrade.ScopeRun, "tag the image with the release that it runs, as "+example+" or "+example+"@sha256:DIGEST, "+
-				"both in the inventory and with `talosctl edit machineconfig --nodes "+m.Host+"`"))
+				"both in the inventory and with "+wording.InlineCommand("talosctl", "edit", "machineconfig", "--nodes", m.Host)))
 		case versions.Downgrade:
 			f := upgrade.Find(upgrade.CodeKubernetesDowngrade, m.Name, "its %s is %s, which is newer than %s", c, v, r.o.Target)
 			f.Hint = "Kubernetes cannot be downgraded, so an upgrade that has begun must be finished: set kubernetesVersion, or --kubernetes, to " + v.String() + " or newer"
