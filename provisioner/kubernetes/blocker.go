@@ -120,13 +120,29 @@ func (s *snapshot) terminating(pod *corev1.Pod, b Blocker) (Blocker, bool) {
 	late := s.now.Sub(pod.DeletionTimestamp.Time)
 	switch {
 	case len(pod.Finalizers) > 0:
-		b.Why = "it is terminating and waiting for the finalizers " + strings.Join(pod.Finalizers, ", ")
+		b.Why = describeTermination(pod) + " and is waiting for the finalizers " + strings.Join(pod.Finalizers, ", ")
 	case late > 0:
-		b.Why = fmt.Sprintf("it is terminating and should have exited %v ago: check the kubelet on %s", late.Round(time.Second), b.Node)
+		b.Why = fmt.Sprintf("%s and should have exited %v ago: check the kubelet on %s", describeTermination(pod), late.Round(time.Second), b.Node)
 	default:
 		return b, false
 	}
 	return b, true
+}
+
+// describeTermination says since when a deleted pod is terminating. Its timestamp is the end of its grace period.
+func describeTermination(pod *corev1.Pod) string {
+	deleted := pod.DeletionTimestamp.Add(-readGracePeriod(pod))
+
+	return "it has been terminating since " + deleted.UTC().Format(time.DateTime+" MST")
+}
+
+// readGracePeriod returns the time that a deleted pod has got to end.
+func readGracePeriod(pod *corev1.Pod) time.Duration {
+	if pod.DeletionGracePeriodSeconds == nil {
+		return 0
+	}
+
+	return time.Duration(*pod.DeletionGracePeriodSeconds) * time.Second
 }
 
 // guarded checks the budgets of a pod by the rules of the API server for an eviction.

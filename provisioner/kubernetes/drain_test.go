@@ -3,6 +3,7 @@ package kubernetes_test
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -147,8 +148,8 @@ var drainScenarios = []scenario{
 		l.pod(t, kubeapi.Pod{Namespace: space, Name: "hangs", Node: node, Grace: time.Second})
 		l.pod(t, kubeapi.Pod{Namespace: space, Name: "final", Node: node, Grace: time.Second, Finalizers: []string{"example.test/hold"}})
 		err := l.cluster.Drain(t.Context(), node, quick())
-		for _, want := range []string{"drain-down/hangs (it is terminating and should have exited", "drain-down/final (it is terminating and waiting for the finalizers example.test/hold"} {
-			if err == nil || !strings.Contains(err.Error(), want) {
+		for _, want := range []string{`drain-down/hangs \([^)]*should have exited`, `drain-down/final \([^)]*finalizers example.test/hold`} {
+			if err == nil || !regexp.MustCompile(want).MatchString(err.Error()) {
 				t.Errorf("the drain ends with %v, without %q", err, want)
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
@@ -41,8 +42,10 @@ func (e *eviction) explain(s *snapshot, pod *corev1.Pod) Blocker {
 	b := Blocker{Pod: nameOf(pod), Node: pod.Spec.NodeName, Why: "it was not evicted before the drain ended"}
 	switch {
 	case pod.DeletionTimestamp != nil:
-		b.Why = "timed out waiting for it to terminate"
-		b, _ = s.terminating(pod, b)
+		if stuck, blocked := s.terminating(pod, b); blocked {
+			return stuck
+		}
+		b.Why = describeGracePeriod(pod)
 	case e.heldFor != "":
 		b.Why = e.heldFor + "; to accept its downtime, run `" + workloadOf(pod).ref().SkipCommand() + "`"
 	case e.answer != nil && !apierrors.HasStatusCause(e.answer, policyv1.DisruptionBudgetCause):
@@ -53,6 +56,14 @@ func (e *eviction) explain(s *snapshot, pod *corev1.Pod) Blocker {
 		}
 	}
 	return b
+}
+
+// describeGracePeriod is for a deleted pod that may take longer to end than the drain has waited.
+func describeGracePeriod(pod *corev1.Pod) string {
+	kill := wording.InlineCommand("kubectl", "delete", "pod", "--namespace", pod.Namespace, pod.Name, "--now")
+
+	return fmt.Sprintf("%s and has a grace period of %v: wait for it, raise upgrade.drainTimeout, or kill it with %s",
+		describeTermination(pod), readGracePeriod(pod), kill)
 }
 
 func describeRefusal(err error) string {
