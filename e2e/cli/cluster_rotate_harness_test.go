@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	stdx509 "crypto/x509"
 	"encoding/base64"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
@@ -54,6 +55,26 @@ func (s *rotationSite) encrypt() {
 	s.run(dir, "rm", "generated/controlplane.yaml", "generated/worker.yaml")
 	keys.Encrypt(s.t, filepath.Join(dir, rotatedBundle))
 	s.encrypted = true
+}
+
+// followGit makes the site a repository that its daemon follows. settings are further lines of the section serve.
+func (s *rotationSite) followGit(settings string) (commit func()) {
+	s.t.Helper()
+
+	dir := folderOf(s.Fleet)
+	edit(s.t, s.Fleet, "provision.yaml", "talos:\n", "serve:\n"+settings+fmt.Sprintf(
+		`  git: {url: 'file://%[1]s', branch: main, path: nodes, poll: 1s, allow: {sops: ["*"], bmc.passwordFile: [%[1]s], bmc.caFile: [%[1]s]}}
+talos:
+`, dir))
+
+	commit = func() {
+		s.run(dir, "git", "add", "nodes", "p.yaml", rotatedBundle)
+		s.run(dir, "git", "-c", "user.name=mei", "-c", "user.email=mei@example.com", "commit", "-m", "a change")
+	}
+	s.run(dir, "git", "init", "--initial-branch", "main")
+	commit()
+
+	return commit
 }
 
 func (s *rotationSite) bundle() *rotation.Bundle {

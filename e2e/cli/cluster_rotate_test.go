@@ -27,6 +27,7 @@ import (
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/testutil/clitest"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const inDefaultNamespace = "/api/v1/namespaces/default"
@@ -263,15 +264,7 @@ func TestADaemonFollowsARotationByItsCommitsAndNeverUndoesIt(t *testing.T) {
 	s := newRotationSite(t, fleet.Config{}, 1)
 	s.encrypt()
 	dir := folderOf(s.Fleet)
-	edit(t, s.Fleet, "provision.yaml", "talos:\n", fmt.Sprintf(`serve:
-  autoConfigure: true
-  git: {url: 'file://%[1]s', branch: main, path: nodes, poll: 1s, allow: {sops: ["*"], bmc.passwordFile: [%[1]s], bmc.caFile: [%[1]s]}}
-talos:
-`, dir))
-	commit := func() {
-		s.run(dir, "git", "add", "nodes", "p.yaml", rotatedBundle)
-		s.run(dir, "git", "-c", "user.name=mei", "-c", "user.email=mei@example.com", "commit", "-m", "a change")
-	}
+	commit := s.followGit("  autoConfigure: true\n")
 	sent := func() (count int) {
 		for _, m := range s.Machines() {
 			for _, r := range m.SentConfigs() {
@@ -280,8 +273,6 @@ talos:
 		}
 		return count
 	}
-	s.run(dir, "git", "init", "--initial-branch", "main")
-	commit()
 	d := launchDaemon(t, s.Fleet, s.env...)
 	d.until("the first comparison", func() bool { return d.isEqual(2) })
 
@@ -330,7 +321,24 @@ func TestARotationThatIsInterruptedBetweenItsPassesSaysHowToGoOn(t *testing.T) {
 	status := cli.Run(ctx, args, cli.Caller{Out: io.Discard, ErrOut: errOut})
 	s.wantPass(rotation.Accept)
 	_, said, _ := strings.Cut(errOut.text.String(), "provision: ")
-	result{status: status, err: said}.says(t, exitInterrupted, rotatedBundle, "`provision cluster rotate prod`")
+	result{status: status, err: said}.says(t, exitInterrupted, rotatedBundle, "`provision cluster rotate prod --single-node`")
+}
+
+func TestI24TheCommandThatContinuesARotationKeepsItsFlags(t *testing.T) {
+	t.Parallel()
+
+	s := newRotationSite(t, fleet.Config{}, 1)
+	s.encrypt()
+	commit := s.followGit("")
+	d := launchDaemon(t, s.Fleet, s.env...)
+	d.until("the first comparison", func() bool { return d.isEqual(2) })
+
+	const next = "provision cluster rotate prod --drain-timeout 7m0s --single-node"
+	s.rotate(exitRefused, "--drain-timeout", "7m", "--secrets", rotation.TrustdToken).says(t, exitRefused, "`"+next+"`")
+	d.afterEdit(commit)
+
+	s.rotate(exitRefused, "--drain-timeout", "7m").says(t, exitRefused, "pass 2 of 3", "`"+next+"`")
+	d.untilCondition("the rotation's command", func(c web.Condition) bool { return c.Next == next })
 }
 
 func TestARotationWithoutTheKubernetesAPIProposesNoFlagThatItLacks(t *testing.T) {

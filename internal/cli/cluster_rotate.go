@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/jobs/rotate"
 	"github.com/talos-provision/provision/internal/setup/bundlefile"
@@ -25,6 +26,12 @@ type rotateFlags struct {
 	secrets                                        []string
 	keepPods, revert, dropRetiredKeys, fromCluster bool
 	talosconfig                                    string
+}
+
+// passFlags are the flags of a rollout that apply to each pass.
+var passFlags = []string{
+	"max-unavailable", "evict-bare-pods", "keep-emptydir", "no-health", "single-node", "bmc-rescue", "powercycle", "no-snapshot",
+	"outside-window", "gate-timeout", "drain-timeout", "reboot-timeout", "verify-timeout",
 }
 
 func clusterRotateCommand(a *app) *cobra.Command {
@@ -58,10 +65,7 @@ Exit status: 0 done; 1 a node or a check failed; 2 usage, configuration or inven
 			return a.rotate(cmd.Context(), f)
 		},
 	}
-	f.shareFlags(c, []string{
-		"max-unavailable", "evict-bare-pods", "keep-emptydir", "no-health", "single-node", "bmc-rescue", "powercycle", "no-snapshot", "outside-window",
-		"gate-timeout", "drain-timeout", "reboot-timeout", "verify-timeout",
-	})
+	f.shareFlags(c, passFlags)
 	p := c.Flags()
 	p.Lookup("drain-timeout").Usage = "timeout for draining a node, and for restarting a pod (default from provision.yaml)"
 	p.Lookup("no-snapshot").Usage = "take no etcd snapshot first; with --drop-retired-keys and no backup storage, also confirms that no older snapshot is needed"
@@ -130,7 +134,27 @@ type rotationJob struct {
 
 func (j *rotationJob) subject() string { return "the nodes of " + j.flags.Cluster }
 
-func (j *rotationJob) again() string { return advice.Rotate.Of(j.flags.Cluster).Inline() }
+// again returns the command that goes on from here. Until the first stage has them, it also needs the flags that choose that stage (I16).
+func (j *rotationJob) again() string {
+	f := j.flags
+	command := commandline.OfRotation(f.UpgradeRequest)
+	if j.first != nil {
+		return command.Inline()
+	}
+
+	command = command.WithValue("--secrets", strings.Join(f.secrets, ","))
+	if f.revert {
+		command = command.With("--revert")
+	}
+	if f.dropRetiredKeys {
+		command = command.With("--drop-retired-keys")
+	}
+	if f.keepPods {
+		command = command.With("--keep-pods")
+	}
+
+	return command.Inline()
+}
 
 // start stores the first stage before any node gets it. A stage that is stored already may lack its recovery copy.
 func (j *rotationJob) start(ctx context.Context) (work, error) {

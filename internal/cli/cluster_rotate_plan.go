@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/setup/bundlefile"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
@@ -150,7 +151,8 @@ func (j *rotationJob) firstStage(reasons map[string]string) (first *rotation.Bun
 		}
 		return first, nil
 	case state != nil && len(names) > 0 && !sameSet(names, state.Secrets):
-		return nil, &statusError{exitRefused, fmt.Sprintf("the unfinished rotation of %s is of %s: finish it with %s", f.Cluster, strings.Join(state.Secrets, ", "), j.again())}
+		return nil, &statusError{exitRefused, fmt.Sprintf("the unfinished rotation of %s is of %s: finish it with %s",
+			f.Cluster, strings.Join(state.Secrets, ", "), commandline.OfRotation(f.UpgradeRequest).Inline())}
 	case state != nil:
 		return b, nil
 	case f.dropRetiredKeys && len(b.Accepted(rotation.EncryptionKey, true)) == 0:

@@ -40,7 +40,7 @@ func (f Facts) offerRevert() string {
 }
 
 func (f Facts) rotateCommand() string {
-	return advice.Rotate.Of(f.Cluster).String()
+	return f.Rotation.ContinueCommand(f.Cluster).String()
 }
 
 // currentPass returns the pass of a rotation that the newest rollout carries out, or "".

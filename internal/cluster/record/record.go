@@ -12,6 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // Cluster is the record of one cluster.
@@ -78,6 +79,18 @@ type Rotation struct {
 	// Workloads is true when the pods are restarted and the Secrets rewritten, and Done when the whole pass is verified.
 	Workloads bool `json:"workloads,omitempty"`
 	Done      bool `json:"done,omitempty"`
+	// Flags are those of `cluster rotate` with which an operator last began a rollout of it. Earlier builds stored none.
+	Flags []string `json:"flags,omitempty"`
+}
+
+// ContinueCommand returns the command that continues the rotation of a cluster. The receiver may be nil.
+func (r *Rotation) ContinueCommand(cluster string) advice.Command {
+	command := advice.Rotate.Of(cluster)
+	if r == nil {
+		return command
+	}
+
+	return command.With(r.Flags...)
 }
 
 // StartedRollout has the web.UpgradeRequest of a run.

@@ -30,6 +30,21 @@ func OfRollout(kind rollout.Kind, r web.UpgradeRequest) string {
 	}).String()
 }
 
+// OfRotation returns the command that continues a rotation whose passes are rolled out with a request. The secrets bundle says
+// what is rotated.
+func OfRotation(r web.UpgradeRequest) advice.Command {
+	values := map[string]string{
+		"max-unavailable": r.MaxUnavailable, "gate-timeout": r.GateTimeout, "drain-timeout": r.DrainTimeout,
+		"reboot-timeout": r.RebootTimeout, "verify-timeout": r.VerifyTimeout,
+	}
+	switches := map[string]bool{
+		"evict-bare-pods": r.EvictBarePods, "keep-emptydir": r.KeepEmptyDir, "no-health": r.NoHealth, "single-node": r.SingleNode,
+		"bmc-rescue": r.BMCRescue, "powercycle": r.PowerCycle, "no-snapshot": r.NoSnapshot, "outside-window": r.OutsideWindow,
+	}
+
+	return format(advice.Rotate.Of(r.Cluster), values, switches)
+}
+
 // OfRemoval is OfRollout for a removal.
 func OfRemoval(r web.RemovalRequest) string {
 	return format(advice.Remove.Of(r.Cluster, r.Node), map[string]string{"drain-timeout": r.DrainTimeout, "wipe-volumes": r.WipeVolumes}, map[string]bool{

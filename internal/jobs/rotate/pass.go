@@ -30,9 +30,13 @@ type Pass struct {
 
 func (p *Pass) state() *rotation.State { return p.Bundle.Rotation }
 
-// progressIn returns what a record says about this pass. The time of the switch outlasts the pass that made it.
+// progressIn returns what a record says about this pass. The flags and the time of the switch outlast their pass.
 func (p *Pass) progressIn(c record.Cluster) record.Rotation {
 	now := record.Rotation{Stage: p.state().Stage(), Pass: string(p.state().Pass)}
+	if c.Rotation != nil {
+		now.Flags = c.Rotation.Flags
+	}
+
 	switch {
 	case c.Rotated == now.Stage:
 		now.Done = true
@@ -64,8 +68,13 @@ func (p *Pass) update(change func(*record.Rotation)) error {
 	return err
 }
 
-// Begin records that a rollout works on the pass.
+// Begin records that a daemon's own rollout works on the pass. It keeps the flags, which the operator needs for the next pass.
 func (p *Pass) Begin() error { return p.update(func(*record.Rotation) {}) }
+
+// BeginWithFlags records that an operator's rollout works on the pass.
+func (p *Pass) BeginWithFlags(flags []string) error {
+	return p.update(func(now *record.Rotation) { now.Flags = flags })
+}
 
 // Forget removes from a cluster's record a rotation that its bundle no longer has.
 func Forget(cluster *live.Cluster) error {

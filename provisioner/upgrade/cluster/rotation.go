@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/rotate"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -27,8 +28,10 @@ func (u *Upgrade) newRotation(timeouts upgrade.Timeouts) *rotate.Pass {
 // noteRotation lets the cluster's record, and so its condition, follow the bundle.
 func (u *Upgrade) noteRotation() error {
 	switch {
-	case u.rotation != nil:
+	case u.rotation != nil && u.automatic:
 		return u.rotation.Begin()
+	case u.rotation != nil: // what only the inventory allows must not outlast it as a flag
+		return u.rotation.BeginWithFlags(commandline.OfRotation(u.asked).Flags)
 	case u.kind().Configures:
 		return rotate.Forget(u.live)
 	}
