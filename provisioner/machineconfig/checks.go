@@ -40,7 +40,24 @@ type checker struct {
 	version      version // the node's version of Talos
 	versionKnown bool
 	findings     inventory.Findings
-	fatal        inventory.Findings // those of foretell
+	// causes has what a finding is about, by its index. fatal has the indexes of those of foretell.
+	causes map[int]cause
+	fatal  []int
+}
+
+// cause identifies a finding across configs. Its message cannot, because it may name a patch and hides secret data.
+type cause struct {
+	rule         inventory.Rule
+	kind, values string
+}
+
+func (k *checker) addFinding(f inventory.Finding, kind string, values ...any) {
+	if k.causes == nil {
+		k.causes = map[int]cause{}
+	}
+
+	k.causes[len(k.findings)] = cause{f.Rule, kind, fmt.Sprintln(values...)}
+	k.findings = append(k.findings, f)
 }
 
 func (k *checker) fail(rule inventory.Rule, hint, format string, args ...any) {
@@ -54,12 +71,12 @@ func (k *checker) warn(rule inventory.Rule, hint, format string, args ...any) {
 // foretell warns that the node would not work, unless it has something that the inventory does not show.
 func (k *checker) foretell(rule inventory.Rule, hint, format string, args ...any) {
 	k.warn(rule, hint, format, args...)
-	k.fatal = append(k.fatal, k.findings[len(k.findings)-1])
+	k.fatal = append(k.fatal, len(k.findings)-1)
 }
 
 func (k *checker) report(severity inventory.Severity, rule inventory.Rule, hint, format string, args ...any) {
 	message := fmt.Sprintf("the machine config of %s ", k.node.ID()) + k.of().recipe.withoutSecretData(fmt.Sprintf(format, args...))
-	k.findings = append(k.findings, findingAt(k.node, "machineConfig", severity, rule, message, k.of().recipe.withoutSecretData(hint)))
+	k.addFinding(findingAt(k.node, "machineConfig", severity, rule, message, k.of().recipe.withoutSecretData(hint)), format, args...)
 }
 
 // atLeast reports whether the node gets this minor version of Talos or a newer one.

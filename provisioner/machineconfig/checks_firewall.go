@@ -160,8 +160,8 @@ func (e exposure) filters() bool { return !e.kubeSpan && (e.blocks || len(e.rule
 
 // shutsOut reports each port of a node that a peer cannot connect to. No trial can find that, because Talos keeps
 // established connections: the cluster works until one of the two restarts.
-func (e exposure) shutsOut(n inventory.Node, peers []Peer) inventory.Findings {
-	k := checker{node: n}
+func (e exposure) shutsOut(n inventory.Node, peers []Peer) *checker {
+	k := &checker{node: n}
 	for _, need := range clusterPorts {
 		port := need.port
 		if port == constants.DefaultControlPlanePort && e.apiServerPort != 0 {
@@ -188,7 +188,7 @@ func (e exposure) shutsOut(n inventory.Node, peers []Peer) inventory.Findings {
 				"has a firewall that blocks %s from reaching %s on TCP port %d: open connections survive, so the cluster would break at a later restart", someOf(names), need.service, port)
 		}
 	}
-	return k.findings
+	return k
 }
 
 // someOf names the first of some nodes, and counts the others.
@@ -209,7 +209,7 @@ func firewalls(members []member) (findings inventory.Findings) {
 		}
 	}
 	for _, m := range members {
-		findings = append(findings, m.exposure.shutsOut(m.node, peers)...)
+		findings = append(findings, m.exposure.shutsOut(m.node, peers).findings...)
 	}
 	return findings
 }

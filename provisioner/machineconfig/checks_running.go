@@ -2,6 +2,7 @@ package machineconfig
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,24 +24,34 @@ func (s Source) CheckChange(n inventory.Node, running Config, peers func() []Pee
 	k, old := c.checked(n), running.checked(n)
 	k.checkProxiedControlPlanes(peers)
 	old.checkProxiedControlPlanes(peers)
-	before := old.findings
 	k.changedTaints(running)
-	findings := slices.Concat(k.findings, slices.DeleteFunc(c.verdict(n, parts, k.findings), isWarning)) // Talos warns of each deprecated key
-	findings = append(findings, c.checkChangedManifests(n, parts, running)...)
+
+	refusals := slices.DeleteFunc(c.verdict(n, parts, k.findings), isWarning) // Talos warns of each deprecated key
+	findings := slices.Concat(k.judgeChange(old), refusals, c.checkChangedManifests(n, parts, running))
 	if e := c.exposure(); e.filters() {
-		findings, before = append(findings, e.shutsOut(n, peers())...), append(before, running.exposure().shutsOut(n, peers())...)
+		before := running.exposure().shutsOut(n, peers())
+		findings = append(findings, e.shutsOut(n, peers()).judgeChange(before)...)
 	}
-	findings = slices.DeleteFunc(findings, func(f inventory.Finding) bool {
-		// The running config has no patches, so the places of its findings differ.
-		known := slices.ContainsFunc(before, func(b inventory.Finding) bool { return b.Message == f.Message })
-		return slices.Contains(ofInstallations, f.Rule) || isWarning(f) && known
-	})
-	for i, f := range findings {
-		if slices.ContainsFunc(k.fatal, func(fatal inventory.Finding) bool { return fatal.Message == f.Message }) {
-			findings[i].Severity = inventory.Error
+
+	return slices.DeleteFunc(findings, func(f inventory.Finding) bool { return slices.Contains(ofInstallations, f.Rule) }), nil
+}
+
+// judgeChange returns the findings without the warnings that the running config has too. A new one of foretell is an error.
+func (k *checker) judgeChange(running *checker) (findings inventory.Findings) {
+	known := slices.Collect(maps.Values(running.causes))
+
+	for i, f := range k.findings {
+		if isWarning(f) && slices.Contains(known, k.causes[i]) {
+			continue
 		}
+		if slices.Contains(k.fatal, i) {
+			f.Severity = inventory.Error
+		}
+
+		findings = append(findings, f)
 	}
-	return findings, nil
+
+	return findings
 }
 
 // OfRunningNodes returns the errors for which a running node must not get its config.

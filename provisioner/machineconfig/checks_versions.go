@@ -108,5 +108,5 @@ func (k *checker) reportImages(f imageFinding) {
 	}
 	message := fmt.Sprintf("the machine config of %s %s (%s%s)", k.node.ID(), f.text, where, strings.Join(f.components, ", "))
 	finding := f.origin.locate(findingAt(k.node, cmp.Or(field, "machineConfig"), f.severity, inventory.RuleConfigKube, message, f.hint))
-	k.findings = append(k.findings, k.of().recipe.hideSecretData(finding)...)
+	k.addFinding(k.of().recipe.hideSecretData(finding)[0], f.text, f.components)
 }

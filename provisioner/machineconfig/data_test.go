@@ -218,3 +218,26 @@ func TestATemplateThatReadsTheEnvironmentIsToldToUseDataFiles(t *testing.T) {
 		contains(t, string(s.render(t).Data()), "KEY: planted")
 	}
 }
+
+// The finding hides a value of secret data, whereas that of the running config has it.
+func TestAChangeMayKeepARiskWithSecretDataButNotReplaceIt(t *testing.T) {
+	t.Parallel()
+
+	s := withPatches(t, "v1.13", map[string]string{
+		"defaults": withDataFile, ".gitignore": "/p/private.data\n", "p/private.data": "label: node-role.kubernetes.io/hunter2\n",
+		"p/a.tmpl": `machine: {kubelet: {extraArgs: {node-labels: "{{ .data.label }}=a"}}}`,
+	})
+	running, err := machineconfig.Parse(s.render(t).Data())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if found, err := s.source.CheckChange(s.one(t), running, nil); err != nil || len(found) > 0 {
+		t.Errorf("the same label: error %v, findings:\n%s", err, found)
+	}
+
+	write(t, filepath.Join(s.dir, "p/private.data"), "label: node-role.kubernetes.io/hunter34\n")
+	if found, err := s.source.CheckChange(s.one(t), running, nil); err != nil || found.Count(inventory.Error) != 1 {
+		t.Errorf("another label: error %v, findings:\n%s", err, found)
+	}
+}
