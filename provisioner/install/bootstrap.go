@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
+	"github.com/talos-provision/provision/internal/cluster/machinestatus"
 	"github.com/talos-provision/provision/internal/cluster/restore"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
@@ -251,9 +251,10 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 
 // notWaiting says why the etcd of a control plane neither waits for a bootstrap nor has members.
 func notWaiting(n inventory.Node, r talos.Running) string {
-	for _, unmet := range r.Unmet {
-		if reason, isTime := strings.CutPrefix(unmet, "time: "); isTime {
-			return fmt.Sprintf("etcd on control plane %s is waiting for time sync: %s; name another server in its machine config, or in `ntp` if that config is generated", n.Name, reason)
+	for _, condition := range machinestatus.ParseUnmet(r.Unmet) {
+		if condition.Name == machinestatus.Time {
+			return fmt.Sprintf("etcd on control plane %s is waiting for time sync: %s; "+
+				"name another server in its machine config, or in `ntp` if that config is generated", n.Name, condition.Reason)
 		}
 	}
 	return fmt.Sprintf("etcd on control plane %s is %q, neither waiting for a bootstrap nor a member: %s", n.Name, r.Etcd.State, cmp.Or(r.Etcd.Message, "Talos reports no details"))

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/machinestatus"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -94,7 +95,8 @@ func notReady(r talos.Running) string {
 // awaitsNetwork reports whether only a network plug-in is missing, which a person must install
 // after the cluster is up.
 func (n *node) awaitsNetwork(r talos.Running) bool {
-	others := slices.ContainsFunc(r.Unmet, func(unmet string) bool { return !strings.HasPrefix(unmet, "nodeReady: ") })
+	unmet := machinestatus.ParseUnmet(r.Unmet)
+	others := slices.ContainsFunc(unmet, func(c machinestatus.Condition) bool { return c.Name != machinestatus.NodeReady })
 	return stageInstalled[r.Stage] && r.Kubernetes.Registered && !r.Kubernetes.Ready && !others && !n.run.steps.bringCNI() && !n.c.bringsNetwork(n.Cluster)
 }
 

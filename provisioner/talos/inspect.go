@@ -15,6 +15,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+
+	"github.com/talos-provision/provision/internal/cluster/machinestatus"
 )
 
 // bootIDPath contains an ID that the kernel creates at each boot.
@@ -91,11 +93,12 @@ func (r *Running) readStatus(ctx context.Context, c *session) error {
 	}
 	spec := machine.TypedSpec()
 	r.Stage, r.Ready, r.StatusChanged = spec.Stage.String(), spec.Status.Ready, machine.Metadata().Updated()
-	for _, unmet := range spec.Status.UnmetConditions {
-		if unmet.Name == "time" {
-			unmet.Reason += describeTimeServers(ctx, c)
+	for _, reported := range spec.Status.UnmetConditions {
+		condition := machinestatus.Condition{Name: machinestatus.Name(reported.Name), Reason: reported.Reason}
+		if condition.Name == machinestatus.Time {
+			condition.Reason += describeTimeServers(ctx, c)
 		}
-		r.Unmet = append(r.Unmet, unmet.Name+": "+unmet.Reason)
+		r.Unmet = append(r.Unmet, condition.String())
 	}
 	return nil
 }

@@ -1,0 +1,15 @@
+package machinestatus
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestAConditionKeepsItsNameWhateverItsReasonSays(t *testing.T) {
+	t.Parallel()
+
+	want := []Condition{{Time, "not synced: nodeReady: no server"}, {NodeReady, ""}}
+	if got := ParseUnmet([]string{want[0].String(), want[1].String()}); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
