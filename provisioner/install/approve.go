@@ -147,6 +147,7 @@ func (n *node) authorize(action preflight.Action, losses []preflight.Loss, v ver
 	command := advice.Install.Of(n.Cluster, n.Name).String()
 	if n.reinstall {
 		command = cmp.Or(n.commandWithData(), reinstallCommand(n.Node, Request{}))
+		f.repeatsDataWipe = true
 	}
 	f.Hint = "review and confirm a new plan with `" + command + "`"
 	return f

@@ -2,9 +2,11 @@ package install
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/store"
 )
 
 func TestARunDestroysOnlyWhatWasApproved(t *testing.T) {
@@ -70,5 +72,25 @@ func TestOnlyUserAndRawVolumesCountAsDeclared(t *testing.T) {
 	config := "version: v1alpha1\n---\nkind: UserVolumeConfig\nname: data\n---\nkind: VolumeConfig\nname: EPHEMERAL\n---\nkind: RawVolumeConfig\nname: osd\n"
 	if got := declaredVolumes([]byte(config)); !slices.Equal(got, []string{"data", "osd"}) {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestARefusedReinstallationNamesItsDataWipeOnce(t *testing.T) {
+	t.Parallel()
+
+	c, n, _ := inLife(t, &site{}, Pending, stepNone)
+	c.inventory.Nodes[0].Install = false
+	n.reinstall = true
+	n.record.DataWipe = &store.DataWipe{Method: "fast"}
+
+	refused := n.authorize(preflight.Install, nil, verdict{})
+	if refused == nil {
+		t.Fatal("the inventory has not withdrawn the work")
+	}
+
+	for _, f := range []*Failure{classify(refused), failed(CauseBMC, "no answer")} {
+		if hint := n.withDataHint(f).Hint; strings.Count(hint, n.commandWithData()) != 1 {
+			t.Errorf("%v: %s", f, hint)
+		}
 	}
 }

@@ -98,7 +98,7 @@ func (n *node) commandWithData() string {
 // withDataHint adds that command to a failure, because a retry without the flag would keep the disks (I21).
 func (n *node) withDataHint(f *Failure) *Failure {
 	command := n.commandWithData()
-	if command == "" || strings.HasSuffix(f.Advice(), command) {
+	if command == "" || f.repeatsDataWipe {
 		return f
 	}
 	told := *f

@@ -130,6 +130,9 @@ type Failure struct {
 	Hint string
 	// Hold means that the node was left alone because touching it would not be safe (I1, I2).
 	Hold bool
+
+	// repeatsDataWipe means that the command in Hint already wipes the data disks that are left.
+	repeatsDataWipe bool
 }
 
 // Error implements error.
