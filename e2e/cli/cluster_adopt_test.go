@@ -255,3 +255,24 @@ func TestAdoptedSecretsAreEncryptedWhateverKeysTheRuleOfSopsNames(t *testing.T) 
 	s.isAdopted()
 	s.hasNoSecret(s.files())
 }
+
+func TestAnAdoptionReplacesTheVersionThatInitHasGivenTheCluster(t *testing.T) {
+	t.Parallel()
+
+	const defaults = "prod/_defaults.yaml"
+	s := newAdoptSite(t, fleet.Config{})
+	s.put("nodes/"+defaults, "talosVersion: v1.12.1\n")
+
+	s.adopt().says(t, exitDone)
+
+	tree, _, err := inventory.Load(filepath.Join(s.dir, "nodes"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, n := range tree.Nodes {
+		if from := n.Origin("talosVersion").File; n.TalosVersion != before || from != defaults {
+			t.Errorf("%s has Talos %s from %s, want %s from %s", n.Name, n.TalosVersion, from, before, defaults)
+		}
+	}
+}

@@ -95,7 +95,7 @@ func (s *vmSite) fitInventory(command string) {
 	switch l := s.lab; {
 	case strings.HasPrefix(command, "provision init"):
 		if l.Talos != taloslab.TalosVersion {
-			l.SetKeys("nodes/_defaults.yaml", "talosVersion: "+l.Talos+"\n")
+			l.SetKeys("nodes/k8s-prod/_defaults.yaml", "talosVersion: "+l.Talos+"\n")
 		}
 		l.SetKeys("nodes/_defaults.yaml", "kernelArgs: "+taloslab.KernelArgs+"\n")
 		l.SetKeys("provision.yaml", "budgets: {minRebootInterval: 1s}\n")

@@ -32,6 +32,9 @@ curl -sf --retry 300 --retry-delay 1 --retry-all-errors --unix-socket state/run.
 	// laidOut leaves the directory as the README does: with generated configs, and nodes that run them.
 	laidOut = install + " && " + layOut + " && " + install
 	layOut  = `provision cluster init k8s-prod --control-planes 'node-[01-03]' --install-disk auto --sops=false --endpoint "https://` + firstAddress + `:6443" </dev/null`
+	// freeServers leaves the version with a first cluster, as init does, and the fleet's machines to a second one.
+	freeServers = `grep ^talosVersion nodes/_defaults.yaml >>nodes/k8s-prod/_defaults.yaml && sed -i /^talosVersion/d nodes/_defaults.yaml` +
+		` && rm nodes/k8s-prod/node-* && echo 'serial: QK7001' >nodes/k8s-prod/prod-01.yaml`
 	// oldContract gives the new cluster the contract v1.13, and a patch for it.
 	oldContract = `sed -i 's/^versionContract: v1.14/versionContract: v1.13/' nodes/k8s-prod/_defaults.yaml && sed -i 's/grace: 2s/&, tryTimeout: 15s/' provision.yaml` +
 		` && echo 'machine: {kubelet: {extraConfig: {maxPods: 200}}}' >configs/k8s-prod/all/pods.yaml`
@@ -48,7 +51,8 @@ var (
 
 // settings are for pages that do not begin with machines that are off. A section that is listed has a world of its own.
 var settings = map[string]setting{
-	"docs/health.md": {fleet: running},
+	"docs/health.md":                                                    {fleet: running},
+	"docs/inventory.md#add-a-second-cluster":                            {fleet: fresh, before: freeServers},
 	"docs/reference/node-lifecycle.md#reinstall-a-node":                 {fleet: withAPI(running)},
 	"docs/reference/boot.md#secure-boot":                                {fleet: fresh},
 	"docs/reference/installation.md":                                    {fleet: withFiles},

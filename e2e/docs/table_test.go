@@ -16,6 +16,9 @@ var rules = []rule{
 	{page: "README.md", match: re(`provision (plan|config diff)`), way: elsewhere, by: "TestTheReadmeShowsRealFilesAndOutput"},
 	{page: "README.md", match: re(`(sudo )?provision .*`), way: elsewhere, by: "TestTheReadmeTakesARackToReady"},
 
+	{page: "docs/inventory.md#add-a-second-cluster", match: re(`provision inventory show .*`), way: executed,
+		says: `talosVersion +k8s-staging/_defaults.yaml`},
+
 	{page: "docs/virtual-machines.md", match: re(`.*`), way: excused, by: "need libvirt and sushy-tools"},
 
 	// Replaced programs stand for those that would change the host during the installation.

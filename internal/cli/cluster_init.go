@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/gendata"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -69,7 +70,7 @@ or inventory error; 3 it would replace keys, edits or values of an installed nod
 	addQuestionFlags(p, clusterQuestions)
 	addSopsFlag(p)
 	p.StringVar(&f.endpoint, "endpoint", "", "Kubernetes API URL, such as that of a load balancer; the first free address of --addresses means the first control plane (default: the VIP, or else the first control plane)")
-	p.StringVar(&f.talos, "talos-version", "", "Talos version (default: talosVersion of the cluster's nodes)")
+	p.StringVar(&f.talos, "talos-version", "", "Talos version (default: talosVersion of the cluster's nodes, or else the version that init writes)")
 	p.StringVar(&f.kubernetes, "kubernetes-version", "", "Kubernetes version (default: one that the Talos version supports)")
 	p.StringVar(&f.schematic, "schematic", "", "schematic of the image to install (default: schematicID of the cluster's nodes)")
 	p.StringVar(&f.pods, "pod-subnet", "", "pod subnet, which must not contain a node address (default: 10.244.0.0/16)")
@@ -93,7 +94,9 @@ func (a *app) clusterInit(ctx context.Context, name string, f clusterInitFlags, 
 	if err := s.finishInterruptedWrites(ctx, s.config.Inventory, dir); err != nil {
 		return err
 	}
-	if s.tree, err = a.growingInventory(s.config); err != nil {
+	// Scripts that give --endpoint add to the inventory themselves, which would then have keys twice.
+	laysOut := slices.ContainsFunc(clusterQuestions, func(q question[clusterAnswers]) bool { return q.flag != diskFlag && given.Changed(q.flag) })
+	if s.tree, err = s.loadForClusterInit(name, f.endpoint == "" || laysOut); err != nil {
 		return err
 	}
 	if err := checkOutside(s.config.Inventory, dir); err != nil {
@@ -103,8 +106,6 @@ func (a *app) clusterInit(ctx context.Context, name string, f clusterInitFlags, 
 	if err != nil {
 		return err
 	}
-	// Scripts that give --endpoint add to the inventory themselves, which would then have keys twice.
-	laysOut := slices.ContainsFunc(clusterQuestions, func(q question[clusterAnswers]) bool { return q.flag != diskFlag && given.Changed(q.flag) })
 	if f.encryption, err = s.clusterEncryption(ctx, name, configs, f.endpoint != "" && !laysOut, given); err != nil {
 		return err
 	}
@@ -117,6 +118,23 @@ func (a *app) clusterInit(ctx context.Context, name string, f clusterInitFlags, 
 		return err
 	}
 	return s.initCluster(ctx, answers, f, configs)
+}
+
+// loadForClusterInit accepts nodes that lack a Talos version, if the command is going to write one.
+func (s *session) loadForClusterInit(cluster string, editsInventory bool) (*inventory.Tree, error) {
+	if editsInventory && exists(s.config.Inventory) {
+		tree, findings, err := s.readInventory(s.config)
+		if err != nil {
+			return nil, err
+		}
+
+		others := slices.DeleteFunc(findings, func(f inventory.Finding) bool { return f.Rule == inventory.RuleUnbootableNode })
+		if layout.New(tree, cluster, nil).LacksVersion() && !others.HasErrors() {
+			return tree, nil
+		}
+	}
+
+	return s.growingInventory(s.config)
 }
 
 // initConfigs writes the configs, and leaves the inventory alone.
@@ -175,6 +193,9 @@ func (s *session) askLayout(ctx context.Context, name string, f *clusterInitFlag
 	c := &clusterAnswers{
 		Layout: l, inputs: inputs, site: site,
 		hasEndpoint: cmp.Or(f.endpoint, configs.From.Endpoint) != "", hasDisk: configs.From.InstallDisk != "", replacesDisks: given.Changed(diskFlag), asked: s.terminal,
+	}
+	if c.LacksVersion() {
+		c.SetImage(gendata.VersionTag, "")
 	}
 	c.SetImage(f.talos, f.schematic)
 	if was := configs.From.Endpoint; was != c.Endpoint() || c.Runs() { // a person chose it, or nodes depend on it

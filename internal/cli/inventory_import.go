@@ -83,6 +83,7 @@ type importResult struct {
 	Rivals   []sheet.Column  `json:"rivals,omitempty"`   // columns whose field another one gives
 	Skipped  []sheet.Skipped `json:"skipped,omitempty"`  // rows that are not machines
 	Warnings []sheet.Warning `json:"warnings,omitempty"` // doubtful values
+	Defaults []string        `json:"defaults,omitempty"` // files that give a new cluster its talosVersion
 }
 
 func (a *app) inventoryImport(file string, f importFlags) error {
@@ -101,6 +102,10 @@ func (a *app) inventoryImport(file string, f importFlags) error {
 	changes, present, rows, err := a.nodeFiles(table, c.Inventory, file, f.install)
 	if err != nil {
 		return err
+	}
+	changes, err = discovery.AddVersions(c.Inventory, changes)
+	if err != nil {
+		return &statusError{exitFailed, err.Error()}
 	}
 	_, findings, err := discovery.Load(c.Inventory, changes)
 	if err != nil {
@@ -123,7 +128,11 @@ func (a *app) inventoryImport(file string, f importFlags) error {
 		Columns: table.Columns, Rivals: table.Rivals, Skipped: table.Skipped, Warnings: warnings,
 	}
 	for _, change := range changes {
-		result.Files = append(result.Files, change.File)
+		if _, isNode := rows[change.File]; isNode {
+			result.Files = append(result.Files, change.File)
+		} else {
+			result.Defaults = append(result.Defaults, change.File)
+		}
 	}
 	if asJSON {
 		return a.printJSON(result)
@@ -244,6 +253,9 @@ func (a *app) printImport(r importResult, changes []discovery.Change, secret []s
 	}
 	if len(r.Present) > 0 {
 		say(a.out, "%s not changed: %s\n", english.Plural(len(r.Present), "file already exists and was", "files already exist and were"), strings.Join(r.Present, ", "))
+	}
+	if r.Written && len(r.Defaults) > 0 {
+		say(a.out, "talosVersion was written to %s\n", strings.Join(r.Defaults, ", "))
 	}
 	switch {
 	case r.Written:

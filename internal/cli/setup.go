@@ -53,9 +53,10 @@ func initCommand(a *app) *cobra.Command {
 		Short: "Create provision.yaml and the inventory defaults interactively",
 		Long: `init asks for the provisioning interface, its network and the BMC credentials, and
 proposes answers from what it finds on this host. Then it writes provision.yaml, the
-inventory's _defaults.yaml and editor schemas for both, keeps the password out of git,
-offers to fetch iPXE, runs doctor, and shows the next command. Each question has a
-flag. Without a terminal, init uses the flags and its proposals. It overwrites no file.
+inventory's _defaults.yaml and editor schemas for both. The Talos version goes into the
+_defaults.yaml of the first cluster. init keeps the password out of git, offers to
+fetch iPXE, runs doctor, and shows the next command. Each question has a flag. Without
+a terminal, init uses the flags and its proposals. It overwrites no file.
 
 An existing inventory stays as it is, and init only writes what is missing beside it.
 
@@ -165,7 +166,9 @@ dhcp:
 
 // defaultsTemplate is the text of the inventory's _defaults.yaml.
 const defaultsTemplate = `# Defaults for every node. Node files and subdirectories can override them.
+{{- if .SharesVersion}}
 talosVersion: {{.TalosVersion}}
+{{- end}}
 schematicID: {{.Schematic}} # the image without extensions
 kernelArgs: >-
   talos.platform=metal console=tty0 init_on_alloc=1 slab_nomerge pti=on consoleblank=0 nvme_core.io_timeout=4294967295
@@ -179,6 +182,11 @@ gateway: {{.Gateway}}
 dns{{$i}}: {{$server}}
 {{- end}}
 ` + credentialsTemplate
+
+// clusterTemplate is the text of a cluster's _defaults.yaml.
+const clusterTemplate = `# Defaults for this cluster. Its versions stand here, so that a commit upgrades no other cluster.
+talosVersion: {{.TalosVersion}}
+`
 
 const credentialsTemplate = `bmc:
   username: {{yaml .Username}}
@@ -233,16 +241,13 @@ type setupFile struct {
 // writeSetup writes all files or none.
 func (a *app) writeSetup(s *setup) error {
 	config, errConfig := s.render(configTemplate)
-	defaults, errDefaults := s.render(defaultsTemplate)
+	defaults, errDefaults := s.renderDefaults()
 	schemas, errSchemas := schemaFiles(filepath.Dir(s.file))
-	toSchema, errPath := layout.RelativePath(s.Inventory, filepath.Join(filepath.Dir(s.file), inventorySchemaFile))
-	if err := errors.Join(errConfig, errDefaults, errSchemas, errPath); err != nil {
+	if err := errors.Join(errConfig, errDefaults, errSchemas); err != nil {
 		return err
 	}
 	files := slices.DeleteFunc(schemas, func(f setupFile) bool { return checkNew(f.path) != nil })
-	if !s.found.hasDefaults {
-		files = append(files, setupFile{s.found.defaultsFile, schemaLine(toSchema) + defaults, 0o644})
-	}
+	files = append(files, defaults...)
 	files = append(files, setupFile{s.file, schemaLine(configSchemaFile) + config, 0o644}) // the last one, so that the other files exist if it exists
 	plain := s.plainCopy
 	if !s.encrypted {

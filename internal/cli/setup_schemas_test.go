@@ -11,7 +11,9 @@ func TestInitWritesTheSchemasThatItsFilesName(t *testing.T) {
 	dir := t.TempDir()
 	provision(t, "init", "--no-doctor", "--sops=false", "--interface", "lo", "--other-dhcp", "yes",
 		"--config", filepath.Join(dir, "provision.yaml"), "--inventory", filepath.Join(dir, "site/nodes")).says(t, exitDone)
-	for file, key := range map[string]string{"provision.yaml": `"autoUpgrade"`, "site/nodes/_defaults.yaml": `"kernelArgs"`} {
+	for file, key := range map[string]string{
+		"provision.yaml": `"autoUpgrade"`, "site/nodes/_defaults.yaml": `"kernelArgs"`, "site/nodes/k8s-prod/_defaults.yaml": `"talosVersion"`,
+	} {
 		first, _, _ := strings.Cut(textOf(t, filepath.Join(dir, file)), "\n")
 		schema, named := strings.CutPrefix(first, "# yaml-language-server: $schema=")
 		if !named || !strings.Contains(textOf(t, filepath.Join(dir, filepath.Dir(file), schema)), key) {

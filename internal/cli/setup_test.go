@@ -44,10 +44,8 @@ func TestInitWritesFilesThatTheProgramTakes(t *testing.T) {
 			if c.Network.Interface != "lo" || (c.DHCP.Mode == settings.ModeProxy) != (name == "a proxy") || c.Inventory != filepath.Join(dir, "nodes") {
 				t.Errorf("the configuration is %+v", c)
 			}
-			if err := os.Mkdir(filepath.Join(dir, "nodes", "demo"), 0o755); err != nil {
-				t.Fatal(err)
-			}
-			writeFile(t, filepath.Join(dir, "nodes", "demo", "node-01.yaml"), "install: true\nserial: S1\nbmc: {address: 127.80.128.1}\n")
+			cluster := strings.Fields(tt.next)[1]
+			writeFile(t, filepath.Join(dir, "nodes", cluster, "node-01.yaml"), "install: true\nserial: S1\nbmc: {address: 127.80.128.1}\n")
 			tree, findings, err := inventory.Load(c.Inventory)
 			if err != nil || len(findings) > 0 {
 				t.Fatalf("%v, findings %v", err, findings)

@@ -126,6 +126,10 @@ func Propose(seen []Sighting, tree *inventory.Tree, o Options) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+	changes, err = AddVersions(o.Inventory, changes)
+	if err != nil {
+		return Report{}, err
+	}
 	return Report{Proposals: d.proposals, Chassis: chassis, Changes: changes}, nil
 }
 

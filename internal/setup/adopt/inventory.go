@@ -169,6 +169,8 @@ func (e *editor) fileFor(n inventory.Node, name string, common bool) (string, er
 		return "", refuse("%s gives %s a value for %s that does not match the running node: remove that line", from, n.Name, name)
 	case common && e.defaults != "" && path.Dir(from.File) == ".":
 		return e.defaults, nil
+	case common && name == "talosVersion" && from.File == e.defaults: // init and discover write it without asking the nodes
+		return e.defaults, nil
 	}
 	return n.File, nil
 }

@@ -143,6 +143,11 @@ func (l *Layout) SetControlPlanes(hostlist string) error {
 	return nil
 }
 
+// LacksVersion reports whether the cluster has nodes, of which none has a version of Talos or runs one.
+func (l *Layout) LacksVersion() bool {
+	return len(l.Nodes) > 0 && !l.Runs() && !slices.ContainsFunc(l.Nodes, func(n *Node) bool { return n.TalosVersion != "" })
+}
+
 // SetImage gives the nodes that do not run yet a version of Talos and a schematic. "" keeps theirs.
 func (l *Layout) SetImage(version, schematic string) {
 	for _, n := range l.Where(func(n *Node) bool { return n.IsPending() || n.isSpare() }) {
