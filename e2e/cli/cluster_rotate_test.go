@@ -336,6 +336,12 @@ func TestI24TheCommandThatContinuesARotationKeepsItsFlags(t *testing.T) {
 	const next = "provision cluster rotate prod --drain-timeout 7m0s --single-node"
 	s.rotate(exitRefused, "--drain-timeout", "7m", "--secrets", rotation.TrustdToken).says(t, exitRefused, "`"+next+"`")
 	d.afterEdit(commit)
+	d.until("the comparison with the first pass", func() bool {
+		all, err := d.Comparisons(t.Context())
+		hasRollout := err == nil && len(all) == 1 && len(all[0].Rollouts) == 1
+
+		return hasRollout && all[0].Rollouts[0].RotationPass == string(rotation.Accept)
+	})
 
 	s.rotate(exitRefused, "--drain-timeout", "7m").says(t, exitRefused, "pass 2 of 3", "`"+next+"`")
 	d.untilCondition("the rotation's command", func(c web.Condition) bool { return c.Next == next })

@@ -84,6 +84,8 @@ type Rollout struct {
 	Kind string `json:"kind"`
 	// Target is the version that the nodes will run.
 	Target string `json:"target,omitempty"`
+	// RotationPass is accept, use or drop if the configs differ by that pass of a rotation of secrets.
+	RotationPass string `json:"rotationPass,omitempty"`
 	// Nodes are those that differ.
 	Nodes []RolloutNode `json:"nodes"`
 	// Selection names the nodes that are to run Target, unless those are all.

@@ -17,6 +17,9 @@ func Summary(plan upgrade.Plan) web.Rollout {
 		Kind: rollout.Of(plan.Software).Name, Target: plan.Target.String(), Findings: obstacles(plan),
 		Reboots: plan.Reboots, EstimatedMinutes: plan.EstimatedMinutes, Snapshot: plan.Snapshot, Opens: plan.Opens,
 	}
+	if pass := plan.Rotation; pass != nil && !pass.OtherChanges {
+		r.RotationPass = pass.Pass
+	}
 	for _, o := range r.Findings {
 		text := o.Text
 		if text != o.Code && text != shorten(o.Nodes)+": "+o.Code { // the plan of an untrusted commit has only the code
