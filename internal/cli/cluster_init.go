@@ -70,7 +70,8 @@ or inventory error; 3 it would replace keys, edits or values of an installed nod
 	addQuestionFlags(p, clusterQuestions)
 	addSopsFlag(p)
 	p.StringVar(&f.endpoint, "endpoint", "", "Kubernetes API URL, such as that of a load balancer; the first free address of --addresses means the first control plane (default: the VIP, or else the first control plane)")
-	p.StringVar(&f.talos, "talos-version", "", "Talos version (default: talosVersion of the cluster's nodes, or else the version that init writes)")
+	p.StringVar(&f.talos, "talos-version", "",
+		"Talos version (default: talosVersion of the cluster's nodes, or else the version that init writes)")
 	p.StringVar(&f.kubernetes, "kubernetes-version", "", "Kubernetes version (default: one that the Talos version supports)")
 	p.StringVar(&f.schematic, "schematic", "", "schematic of the image to install (default: schematicID of the cluster's nodes)")
 	p.StringVar(&f.pods, "pod-subnet", "", "pod subnet, which must not contain a node address (default: 10.244.0.0/16)")
@@ -95,7 +96,9 @@ func (a *app) clusterInit(ctx context.Context, name string, f clusterInitFlags, 
 		return err
 	}
 	// Scripts that give --endpoint add to the inventory themselves, which would then have keys twice.
-	laysOut := slices.ContainsFunc(clusterQuestions, func(q question[clusterAnswers]) bool { return q.flag != diskFlag && given.Changed(q.flag) })
+	laysOut := slices.ContainsFunc(clusterQuestions, func(q question[clusterAnswers]) bool {
+		return q.flag != diskFlag && given.Changed(q.flag)
+	})
 	if s.tree, err = s.loadForClusterInit(name, f.endpoint == "" || laysOut); err != nil {
 		return err
 	}

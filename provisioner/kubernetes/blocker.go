@@ -122,7 +122,8 @@ func (s *snapshot) terminating(pod *corev1.Pod, b Blocker) (Blocker, bool) {
 	case len(pod.Finalizers) > 0:
 		b.Why = describeTermination(pod) + " and is waiting for the finalizers " + strings.Join(pod.Finalizers, ", ")
 	case late > 0:
-		b.Why = fmt.Sprintf("%s and should have exited %v ago: check the kubelet on %s", describeTermination(pod), late.Round(time.Second), b.Node)
+		b.Why = fmt.Sprintf("%s and should have exited %v ago: check the kubelet on %s",
+			describeTermination(pod), late.Round(time.Second), b.Node)
 	default:
 		return b, false
 	}

@@ -18,7 +18,8 @@ const repositoryRoot = "../../.."
 
 var (
 	// commandWithValue matches a format in which a value follows the program, before the command ends.
-	commandWithValue = regexp.MustCompile("(^|`|[&|] )(kubectl|talosctl|git (-C|add|checkout|clone|commit|pull|push|restore|revert|rm)) [^`&|]*%")
+	commandWithValue = regexp.MustCompile(
+		"(^|`|[&|] )(kubectl|talosctl|git (-C|add|checkout|clone|commit|pull|push|restore|revert|rm)) [^`&|]*%")
 
 	// unquotedFiles have commands whose values are hashes, addresses and names of Node objects, which need no quotes.
 	unquotedFiles = []string{"internal/cluster/condition/jobs.go", "internal/cluster/unmanaged/unmanaged.go"}
