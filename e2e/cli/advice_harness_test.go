@@ -15,7 +15,7 @@ import (
 
 var (
 	// advisedCommand finds a command in a sentence, after "next:" and its like, or on a line of its own.
-	advisedCommand = regexp.MustCompile("`((?:sudo )?provision [a-z][^`\n]*)`|(?m)(?:[Nn]ext: |retry: |resume: |^ +)((?:sudo )?provision [a-z][^`\n]*)$")
+	advisedCommand = regexp.MustCompile("`((?:sudo )?provision [a-z][^`\n]*)`|(?m)(?:[Nn]ext: |then: |later: |retry: |resume: |^ +)((?:sudo )?provision [a-z][^`\n]*)$")
 	unfilledName   = regexp.MustCompile(`\b(NAME|NODE|NODES|HOST|CLUSTER)\b`)
 	// missingArgument is the error for a sentence that only names a command or a flag.
 	missingArgument = regexp.MustCompile(`received 0|flag needs an argument`)

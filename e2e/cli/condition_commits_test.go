@@ -113,3 +113,12 @@ func TestI24ANodeThatDiesInItsTurnIsRemovedAndTheRolloutGoesOn(t *testing.T) {
 		t.Errorf("the condition is %+v", c)
 	}
 }
+
+func TestI24HealthJudgesTheCommitInUseAfterATypoWasPushed(t *testing.T) {
+	t.Parallel()
+	s := newGitSite(t, fleet.Config{Clusters: oneAndOne}, "", "")
+	s.pushTalos(before, "latest")
+
+	c := s.d.untilCondition("about the commit", func(c web.Condition) bool { return c.Has(web.BlockerRejected) })
+	s.provision("cluster", "health").says(t, exitDone, c.Headline(), c.Next)
+}

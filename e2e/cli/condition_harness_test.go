@@ -130,9 +130,13 @@ func shownCondition(t *testing.T, f *fleet.Fleet) (c web.Condition) {
 // pasteNext runs the next command of a screen as an operator does who types yes at every question.
 func pasteNext(t *testing.T, f *fleet.Fleet, screen result) {
 	t.Helper()
-	found := regexp.MustCompile(`(?m)^  next: (.*)$`).FindStringSubmatch(screen.out)
+	found := regexp.MustCompile(`(?m)^  (?:next|then): ((?:provision|git|cd|rm) .*)$`).FindStringSubmatch(screen.out)
 	if found == nil {
 		t.Fatalf("no next command is printed:\n%s", screen.out)
+	}
+	if found[1] == "provision cluster health prod --config "+f.ConfigFile() && !strings.Contains(screen.out, "nodes with problems") {
+		pasteNext(t, f, provision(t, strings.Fields(found[1])[1:]...))
+		return
 	}
 	arguments, isOurs := strings.CutPrefix(found[1], "provision ")
 	script := found[1]

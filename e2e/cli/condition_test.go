@@ -37,6 +37,13 @@ var ofRunningCluster = []blocking[*gitSite]{
 		}
 		s.d.untilCondition("about the power", func(c web.Condition) bool { return strings.Contains(c.Next, "power on") })
 	}},
+	{web.BlockerOnHold, "a held worker is off", func(s *gitSite) {
+		s.provision("hold", "node-02", "--reason", "new memory").says(s.t, exitDone)
+		if err := s.machine("node-02").PowerOff(s.t.Context()); err != nil {
+			s.t.Fatal(err)
+		}
+	}},
+	{web.BlockerUnhealthy, "it is released, and still off", nil},
 	{web.BlockerUnhealthy, "etcd is full", func(s *gitSite) { s.SetEtcdSize("prod", 3<<30, 100<<20) }},
 	{web.BlockerOutOfSync, "a new version", func(s *gitSite) { s.pushTalos(before, "v1.13.5") }},
 	{web.BlockerRolloutBlocked, "a revert of it", func(s *gitSite) { s.pushTalos("v1.13.5", before) }},

@@ -240,14 +240,14 @@ func TestThePrintedCommandStartsOverWithANodeThatCannotPullItsInstaller(t *testi
 	provision(t, append(commands[i], "--yes", "--config", s.ConfigFile())...).says(t, exitDone)
 }
 
-func TestHealthLeadsToThePlanForANodeThatIsNotInstalled(t *testing.T) {
+func TestHealthLeadsToTheInstallationOfANodeThatIsNotInstalled(t *testing.T) {
 	t.Parallel()
 	s := upgradeSite{t, newClusters(t, nil, fleet.Cluster{Name: "prod", ControlPlanes: 1, Workers: 1})}
 	s.provision("install", "--yes", "--node", "node-01").says(t, exitDone)
 	health := s.provision("cluster", "health")
 	commands := printedCommands(health.out + health.err)
-	if len(commands) == 0 || commands[0][0] != "plan" {
-		t.Fatalf("the first advice is no plan: %+v", health)
+	if len(commands) == 0 || commands[0][0] != "install" {
+		t.Fatalf("the first advice is no installation: %+v", health)
 	}
-	provision(t, append(commands[0], "--config", s.ConfigFile())...).says(t, exitDone, "1 to install")
+	provision(t, append(commands[0], "--dry-run")...).says(t, exitDone, "1 to install")
 }

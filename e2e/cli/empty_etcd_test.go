@@ -10,8 +10,12 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 )
 
-// printedCommands returns the arguments of each command of provision that a text quotes.
+// stepLine finds the command of a step in a condition.
+var stepLine = regexp.MustCompile(`(?m)^ +(?:(?:next|then|later): )?(provision .*)$`)
+
+// printedCommands returns the arguments of each command of provision that a text quotes, or has as a step.
 func printedCommands(text string) (commands [][]string) {
+	text = stepLine.ReplaceAllString(text, "`$1`")
 	for _, match := range regexp.MustCompile("`provision ([^`]+)`").FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1) {
 		commands = append(commands, strings.Fields(strings.ReplaceAll(match[1], "'", "")))
 	}
@@ -46,7 +50,8 @@ func TestI22InstallBootstrapsNoEmptyEtcdAfterAnAbandonedRestore(t *testing.T) {
 
 			s.provision("install", "--cluster", "prod", "--yes").says(t, exitRefused)
 			plan := s.provision("install", "--cluster", "prod", "--dry-run")
-			remedies := printedCommands(plan.out)
+			_, belowCondition, _ := strings.Cut(plan.out, "IDENTIFIED BY")
+			remedies := printedCommands(belowCondition)
 			if plan.status != exitRefused || len(remedies) != 2 || s.report().Bootstraps != 0 {
 				t.Fatalf("after %d bootstraps, the plan is %+v", s.report().Bootstraps, plan)
 			}

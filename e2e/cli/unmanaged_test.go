@@ -151,7 +151,7 @@ func TestADaemonNamesTheRemovalOfADeadNodeAndForgetsItWithItsFile(t *testing.T) 
 	d.until("the drift is gone", func() bool { return unmanaged() == nil })
 
 	s.kill("node-02")
-	printed := regexp.MustCompile("`(provision remove [^`]*)`")
+	printed := regexp.MustCompile(`(?m)^ +(provision remove .*)$`)
 	d.until("status names a removal", func() bool { return printed.MatchString(s.inProd("status").out) })
 	command := printed.FindStringSubmatch(s.inProd("status").out)[1]
 	s.inProd("describe", "node-02").says(t, exitDone, command)
@@ -184,7 +184,7 @@ func TestANodeThatHasLostItsConfigIsRemovedAsStatusSays(t *testing.T) {
 	if err := errors.Join(m.PowerOff(t.Context()), m.Disk.Update(loseConfig), m.PowerOn(t.Context(), redfishtest.Boot{})); err != nil {
 		t.Fatal(err)
 	}
-	printed := regexp.MustCompile("lost its machine config.*`(provision remove [^`]*)`")
+	printed := regexp.MustCompile(`(?s)in maintenance mode.* (provision remove [^\n]*)`)
 	d.until("status names a removal", func() bool { return printed.MatchString(s.inProd("status").out) })
 	s.runRemoval(printed.FindStringSubmatch(s.inProd("status").out)[1]).says(t, exitDone, "node-02 has left prod")
 }

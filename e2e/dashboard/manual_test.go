@@ -35,7 +35,7 @@ func TestTheManualsPicturesComeFromARealDaemon(t *testing.T) {
 	if err := worker.PowerOff(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	p.savePicture(d.url+"/nodes/k8s-prod/"+worker.Name, "power it on", "#node-state", filepath.Join(folder, "dashboard-node.png"))
+	p.savePicture(d.url+"/nodes/k8s-prod/"+worker.Name, "is powered off", "#node-state", filepath.Join(folder, "dashboard-node.png"))
 }
 
 // awaitReadyClusters waits until every cluster is installed, probed and compared with the inventory.

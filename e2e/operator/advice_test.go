@@ -82,7 +82,7 @@ func (w *world) isDone(v *views) bool { return v.isReady && len(w.listStuckTasks
 
 // takeStep does the first thing that may help, and returns false if there is none.
 func (w *world) takeStep(v *views) bool {
-	choices := []func(*views) bool{w.repeatFirst, w.mendBMC, w.runNextStep, w.runOtherAdvice, w.repeatLast, w.improvise}
+	choices := []func(*views) bool{w.repeatFirst, w.mendBMC, w.followDiagnosis, w.repeatLast, w.runOtherAdvice, w.improvise}
 
 	for _, choice := range choices {
 		if choice(v) {
@@ -114,34 +114,13 @@ func (w *world) mendBMC(v *views) bool {
 	return false
 }
 
-func (w *world) runNextStep(v *views) bool {
-	for _, command := range findNextSteps(v.status) {
-		if onlyShows(command) {
-			continue
-		}
-
-		if !w.history.noteAttempt(command, w.describeFacts()) {
-			w.judge.report(ruleGuided, "the next step is `%s` again, which has not helped on the same facts", command)
-
-			continue
-		}
-
-		if w.destroysNeedlessly(command) {
-			w.judge.report(ruleGuided, "the next step `%s` wipes a node that needs no wipe", command)
-		}
-		w.run(command)
-
-		return true
-	}
-
-	return false
-}
-
-// runOtherAdvice reads the hints of every screen. Here the operator uses their judgement, and skips what would do harm.
+// runOtherAdvice reads the hints of every screen, so that the other rules see the end of the day. Here the operator uses their judgement, and skips what would do harm.
 func (w *world) runOtherAdvice(v *views) bool {
 	if v.isReady {
 		return false
 	}
+
+	w.judge.report(ruleGuided, "the diagnosis has no step that helps: %+v", v.readDiagnoses())
 
 	screens := []func() string{func() string { return w.history.lastFailure }, func() string { return v.status }}
 	for _, cluster := range w.listClusters() {
@@ -157,7 +136,7 @@ func (w *world) runOtherAdvice(v *views) bool {
 		}
 
 		for _, command := range findCommands(screen) {
-			isUseless := onlyShows(command) || isIncomplete(command) || givesUp(command)
+			isUseless := onlyShows(command) || isIncomplete(command) || givesUp(command) || strings.Contains(command, "power cycle")
 			if !isUseless && !w.destroysNeedlessly(command) && w.history.noteAttempt(command, w.describeFacts()) {
 				w.run(command)
 
@@ -230,11 +209,13 @@ func (w *world) runLastResort(v *views) bool {
 	return false
 }
 
-var showingCommand = regexp.MustCompile(`^provision (status|plan|describe|events|history|console|doctor|watch|hold|stop|suspend|` +
+var showingCommand = regexp.MustCompile(`^provision (status|plan|describe|events|history|console|doctor|watch|stop|suspend|` +
 	`cluster (health|kubeconfig|talosconfig)|config diff|inventory validate|bmc (info|status))\b`)
 
 // onlyShows is also true for the commands that silence or stop something.
-func onlyShows(command string) bool { return showingCommand.MatchString(command) }
+func onlyShows(command string) bool {
+	return showingCommand.MatchString(command) || strings.HasSuffix(command, "--reason repair")
+}
 
 // isIncomplete is true for the name of a command in a sentence.
 func isIncomplete(command string) bool {

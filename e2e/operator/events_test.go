@@ -30,6 +30,8 @@ const (
 	deadServer  eventKind = "dead server"
 	swappedDisk eventKind = "new system disk in"
 	swappedPart eventKind = "new mainboard in"
+	// swappedServer is only in the known days, so that the seeds keep their stories.
+	swappedServer eventKind = "another server, without a word, for"
 )
 
 // kindOrder keeps the stories of the seeds the same from run to run.
@@ -86,6 +88,8 @@ var eventKinds = map[eventKind]kindOfEvent{
 	deadServer:  {weight: 2, isFault: true, target: targetAny, spends: true, variant: "replaced at once", apply: replaceDeadServer},
 	swappedDisk: {weight: 2, isFault: true, target: targetAny, spends: true, variant: "reinstalled at once", apply: replaceSystemDisk},
 	swappedPart: {weight: 2, isFault: true, target: targetAny, spends: true, variant: "only a NIC", apply: replaceBoard},
+
+	swappedServer: {apply: swapServerSilently},
 }
 
 func lacks(kind eventKind) func(story) bool {
@@ -308,6 +312,11 @@ func replaceDeadServer(w *world, e event) {
 
 	retirement := []action{removal, {byHand: func() { w.deleteFile(name) }}, {byHand: swap}}
 	w.startTask(slices.Concat(retirement, w.addNode(replacement, role))...)
+}
+
+func swapServerSilently(w *world, e event) {
+	w.undergo(fleet.ServerSwap, e.nodes...)
+	w.hasOldFile = map[string]bool{e.nodes[0]: true}
 }
 
 func replaceSystemDisk(w *world, e event) {

@@ -2,6 +2,7 @@ package operator_test
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 
@@ -251,26 +252,29 @@ func (j *judge) checkNodeObjects(cluster string, listed []string) {
 	}
 }
 
-// checkAgreement compares the steps that the views lead to. Without a daemon, status and describe ask no machine, and need
-// not name one.
+// checkAgreement compares the causes and the next steps of the views. Without a daemon, status and describe ask no machine, and
+// may refer to cluster health instead.
 func (j *judge) checkAgreement(v *views) {
-	screens := []string{v.readHealth("prod"), v.readPlan("prod")}
-	if j.w.story.hasDaemon {
-		screens = append(screens, j.w.readDashboard("prod"))
-	}
-
 	status := v.read("provision status --cluster prod")
-	if j.w.story.hasDaemon || len(findNextSteps(status)) > 0 {
-		screens = append(screens, status, v.read("provision describe --cluster prod "+j.chooseNode(status)))
+	screens := map[string]string{"cluster health": v.readHealth("prod"), "plan": v.readPlan("prod")}
+
+	if j.w.story.hasDaemon {
+		screens["the dashboard"] = j.w.readDashboard("prod")
 	}
 
-	steps := make([]string, 0, len(screens))
-	for _, screen := range screens {
-		steps = append(steps, findFirstStep(screen))
+	stored := readDiagnoses(status)
+	if j.w.story.hasDaemon || len(stored) > 0 && !stored[0].refersToHealth() {
+		screens["status"] = status
+		screens["describe"] = v.read("provision describe --cluster prod " + j.chooseNode(status))
 	}
 
-	if len(slices.Compact(slices.Clone(steps))) > 1 {
-		j.report(ruleConsistent, "cluster health, plan, the dashboard, status and describe lead to %q", steps)
+	answers := map[string]string{}
+	for name, screen := range screens {
+		answers[name] = findAnswer(screen)
+	}
+
+	if len(slices.Compact(slices.Sorted(maps.Values(answers)))) > 1 {
+		j.report(ruleConsistent, "the views differ: %q", answers)
 	}
 }
 
@@ -285,9 +289,13 @@ func (j *judge) chooseNode(screen string) string {
 	return j.w.repo.loadNodes()[0].Name
 }
 
-// findFirstStep returns the command that a reader of one screen would run, or "".
-func findFirstStep(screen string) string {
-	commands := append(findNextSteps(screen), slices.DeleteFunc(findCommands(screen), onlyShows)...)
+// findAnswer returns the cause that a reader of one screen finds, and the step that they would take.
+func findAnswer(screen string) string {
+	if all := readDiagnoses(screen); len(all) > 0 {
+		return all[0].cause + " => " + all[0].next
+	}
+
+	commands := slices.DeleteFunc(findCommands(screen), onlyShows)
 	if len(commands) == 0 {
 		return ""
 	}

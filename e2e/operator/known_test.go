@@ -1,13 +1,12 @@
 package operator_test
 
 import (
-	"slices"
 	"testing"
 )
 
 // knownDays are stories that have gone wrong, and that the seeds draw too rarely.
 var knownDays = map[string]story{
-	"a freed server replaces a dead control plane": {hasDaemon: true, isGuided: true, events: []event{
+	"a freed server replaces a dead control plane": {hasDaemon: true, events: []event{
 		{kind: removeNode, nodes: []string{"node-05"}, until: atRest},
 		{kind: deadServer, nodes: []string{"node-02"}, variant: true},
 	}},
@@ -30,7 +29,7 @@ var knownDays = map[string]story{
 		{kind: newVersion, until: atBoot, pauseAt: "node-04"},
 		{kind: deadServer, nodes: []string{"node-02"}},
 	}},
-	"a control plane is off and the state is empty": {isGuided: true, events: []event{
+	"a control plane is off and the state is empty": {events: []event{
 		{kind: powerLoss, nodes: []string{"node-02"}, until: atRest},
 		{kind: emptyState},
 	}},
@@ -38,10 +37,24 @@ var knownDays = map[string]story{
 		{kind: reboot, until: atBoot, pauseAt: "node-04"},
 		{kind: siteOutage, variant: true},
 	}},
-	"the site loses its power while the daemon is idle": {hasDaemon: true, isGuided: true, events: []event{
+	"the site loses its power while the daemon is idle": {hasDaemon: true, events: []event{
 		{kind: siteOutage, variant: true},
 	}},
-	"the site stays off in the turn of a control plane": {hasDaemon: true, isGuided: true, events: []event{
+	"the site loses its power without a daemon": {events: []event{
+		{kind: siteOutage},
+	}},
+	"a control plane dies while another is held for a repair": {hasDaemon: true, events: []event{
+		{kind: hold, nodes: []string{"node-03"}, variant: true, until: atRest},
+		{kind: deadServer, nodes: []string{"node-01"}},
+	}},
+	"a technician swaps a server, and tells nobody": {hasDaemon: true, events: []event{
+		{kind: swappedServer, nodes: []string{"node-04"}},
+	}},
+	"two control planes are off and the state is empty": {events: []event{
+		{kind: powerLoss, nodes: []string{"node-02", "node-03"}, until: atRest},
+		{kind: emptyState},
+	}},
+	"the site stays off in the turn of a control plane": {hasDaemon: true, events: []event{
 		{kind: newVersion, until: atBoot, pauseAt: "node-02"},
 		{kind: siteOutage},
 	}},
@@ -59,15 +72,15 @@ var knownDays = map[string]story{
 		{kind: kill, until: atRest},
 		{kind: hold, nodes: []string{"node-04"}},
 	}},
-	"a version without an installer is merged": {hasDaemon: true, isGuided: true, events: []event{
+	"a version without an installer is merged": {hasDaemon: true, events: []event{
 		{kind: badVersion, variant: true},
 	}},
-	"the file of a worker that is off moves, and the state is lost": {hasDaemon: true, isGuided: true, events: []event{
+	"the file of a worker that is off moves, and the state is lost": {hasDaemon: true, events: []event{
 		{kind: powerLoss, nodes: []string{"node-04"}, until: atRest},
 		{kind: moveNode, nodes: []string{"node-04"}, until: atRest},
 		{kind: emptyState},
 	}},
-	"the file of a worker moves to another cluster": {hasDaemon: true, isGuided: true, events: []event{
+	"the file of a worker moves to another cluster": {hasDaemon: true, events: []event{
 		{kind: moveNode, nodes: []string{"node-05"}},
 	}},
 }
@@ -82,9 +95,6 @@ func TestASimulatedOperatorGetsThroughKnownBadDays(t *testing.T) {
 			result := liveDay(t, program, s)
 			if !result.isReady {
 				t.Errorf("the cluster is not Ready after %d steps", result.steps)
-			}
-			if s.isGuided && slices.Contains(result.broken, ruleGuided) {
-				t.Error("the next steps have not led there")
 			}
 		})
 	}

@@ -29,15 +29,11 @@ const (
 	ruleTruthful rule = "C"
 	// ruleGuided: the next steps reach Ready within ten commands, none is offered again after it has failed, and none wipes needlessly (I24).
 	ruleGuided rule = "D"
-	// ruleConsistent: all views lead to the same next step (I23).
+	// ruleConsistent: all views name the same cause and the same next step (I23).
 	ruleConsistent rule = "E"
 )
 
-var (
-	allRules = []rule{ruleSafe, rulePredictable, ruleTruthful, ruleGuided, ruleConsistent}
-	// enforcedRules fail a test. The product does not keep the others yet, so they are only counted.
-	enforcedRules = []rule{ruleSafe, rulePredictable, ruleTruthful}
-)
+var allRules = []rule{ruleSafe, rulePredictable, ruleTruthful, ruleGuided, ruleConsistent}
 
 // sampleSeeds are those of `make e2e`.
 const sampleSeeds = "1-4"
@@ -87,9 +83,7 @@ func liveDay(t *testing.T, program string, s story) outcome {
 	t.Logf("ready: %t, steps: %d, broken rules: %s; %s", isReady, w.steps, result.broken, s)
 
 	for _, v := range w.judge.violations {
-		if slices.Contains(enforcedRules, v.rule) {
-			t.Errorf("rule %s: %s", v.rule, v.text)
-		}
+		t.Errorf("rule %s: %s", v.rule, v.text)
 	}
 
 	return result

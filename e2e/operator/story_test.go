@@ -26,9 +26,7 @@ type story struct {
 	pinsDisks bool
 	// repeats means that the operator repeats a failed command of their own before they read any advice.
 	repeats bool
-	// isGuided enforces ruleGuided for a known day.
-	isGuided bool
-	events   []event
+	events  []event
 }
 
 // eventKind names a row of eventKinds.
@@ -229,7 +227,7 @@ func TestTheFirstHundredStoriesHaveEveryKindOfEvent(t *testing.T) {
 		}
 	}
 
-	for kind := range eventKinds {
+	for _, kind := range kindOrder {
 		if counts[kind] == 0 {
 			t.Errorf("no story has %q: %v", kind, counts)
 		}

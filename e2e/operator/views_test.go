@@ -103,7 +103,7 @@ func (w *world) readPlan() *printedPlan {
 
 var (
 	dashboardCondition = regexp.MustCompile(`(?s)<section id="condition".*?</section>`)
-	dashboardCommand   = regexp.MustCompile(`(?s)<h2>Next</h2>.*?<pre>(.*?)</pre>`)
+	dashboardCommand   = regexp.MustCompile(`(?s)<h2>(.*?)</h2>.*?<dt>next</dt><dd>(.*?)</(?:p|pre)>`)
 	htmlTag            = regexp.MustCompile(`<[^>]*>`)
 )
 
@@ -120,7 +120,8 @@ func (w *world) readDashboard(cluster string) string {
 
 	w.fetchPage(browser, link.String())
 	section := dashboardCondition.FindString(w.fetchPage(browser, "http://"+link.Host+"/clusters/"+cluster))
-	section = dashboardCommand.ReplaceAllString(section, "\n  next: $1\n")
+	section = dashboardCommand.ReplaceAllString(section, "\n  $1\n  next: $2\n\n")
+	section = strings.NewReplacer("<code>", "`", "</code>", "`").Replace(section)
 
 	return html.UnescapeString(htmlTag.ReplaceAllString(section, ""))
 }
@@ -151,7 +152,7 @@ var (
 	printedCommand = regexp.MustCompile("`((?:sudo )?(?:provision|git) [a-z][^`\n]*)`" +
 		`|(?m)(?:[a-z]: |^ +)((?:sudo )?(?:provision|git) [a-z][^\n]*)$` +
 		`|\((provision [a-z][^)\n]*)\)`)
-	settingsFlag = regexp.MustCompile(` --config \S+`)
+	settingsFlag = regexp.MustCompile(" --config [^\\s`]+")
 	hostlist     = regexp.MustCompile(`node-(?:\d+|\[[\d,-]+\])`)
 )
 
@@ -161,13 +162,17 @@ func findCommands(screen string) []string { return collectCommands(printedComman
 
 func collectCommands(pattern *regexp.Regexp, screen string) (commands []string) {
 	for _, match := range pattern.FindAllStringSubmatch(screen, -1) {
-		command, _, _ := strings.Cut(strings.Join(match[1:], ""), "   # ")
-		command = settingsFlag.ReplaceAllString(command, "") // the clone has the settings
-
-		commands = append(commands, strings.TrimPrefix(command, "sudo "))
+		commands = append(commands, cleanCommand(strings.Join(match[1:], "")))
 	}
 
 	return commands
+}
+
+func cleanCommand(line string) string {
+	command, _, _ := strings.Cut(line, "   # ")
+	command = settingsFlag.ReplaceAllString(command, "") // the clone has the settings
+
+	return strings.TrimPrefix(command, "sudo ")
 }
 
 func findNodes(text string) (names []string) {

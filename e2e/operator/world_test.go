@@ -42,6 +42,7 @@ type world struct {
 
 	// These are what the operator knows about the hardware and their own work.
 	isHeld, isSilent, isBroken map[string]bool
+	hasOldFile                 map[string]bool
 	tasks                      []*task
 	lastChange                 string // the commit that a revert takes back
 	freed                      string // a removed server that is still in the rack
@@ -130,8 +131,7 @@ func equipMachine(m *fleet.Machine) {
 	}
 }
 
-// writeSettings shortens the timeouts, because most days wait for one. A timeout that a busy host causes is one more event,
-// and breaks no rule that is enforced.
+// writeSettings shortens the timeouts, because most days wait for one. A timeout that a busy host causes is one more event.
 func (w *world) writeSettings(remote string) {
 	const file = "provision.yaml"
 

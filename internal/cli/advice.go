@@ -87,6 +87,34 @@ func (f flags) placeCommand(line string) string {
 	return f.addSudo(line)
 }
 
+// formatCommand is placeCommand for a command that is still a value.
+func (f flags) formatCommand(c advice.Command) string {
+	r := ruleOf(string(c.Verb))
+	for flag := range slices.Chunk(f.location(), 2) {
+		if r.works(strings.TrimPrefix(flag[0], "--")) {
+			c = c.With(flag...)
+		}
+	}
+	if c.Verb == advice.Restore {
+		c = c.WithValue("--identity", f.identity)
+	}
+
+	if f.sudo && (c.Verb == advice.Install || c.Verb == advice.Resume) {
+		return "sudo " + c.String()
+	}
+
+	return c.String()
+}
+
+// placeStored is placeCommand for a stored command, which may be that of another program.
+func (f flags) placeStored(line string) string {
+	if !strings.HasPrefix(line, "provision ") {
+		return line
+	}
+
+	return f.placeCommand(line)
+}
+
 // isOnlyNamed reports whether a sentence mentions a command or one of its flags, without the values that it needs.
 func isOnlyNamed(args []string, r rule) bool {
 	if slices.Contains(args, "--cluster") {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -74,10 +75,27 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	if err := show(r); err != nil {
 		return err
 	}
+	if job.Action == outofband.PowerOn().Action && len(c.given.addresses) == 0 {
+		s.requestProbe(ctx, targets[0].Node.Cluster)
+	}
 	if remedy := c.adviseDaemonHost(&s.config); lacking != nil && remedy != "" && !c.asksDaemon(job) && len(c.given.addresses) == 0 {
 		say(c.errOut, "Without the BMC password, %s\n", remedy)
 	}
 	return r.status(ctx)
+}
+
+// requestProbe keeps a daemon from showing a machine as off until it next asks the BMC. It does not wait for the result.
+func (s *session) requestProbe(ctx context.Context, cluster string) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+
+	remote, err := s.config.Daemon(ctx)
+	if err != nil || remote == nil {
+		return
+	}
+	defer remote.Close()
+
+	_, _ = remote.Diagnose(ctx, cluster) // the probe covers the whole site, and goes on without this command
 }
 
 // asksDaemon reports whether the daemon's probes can stand in for a job.

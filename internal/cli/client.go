@@ -28,6 +28,7 @@ type daemonAPI interface {
 	web.Suspender
 	web.Wiper
 	AbandonJob(ctx context.Context, cluster, id string) (web.AbandonedJob, error)
+	Diagnose(ctx context.Context, cluster string) (web.Condition, error)
 	PendingRestores(ctx context.Context) (web.PendingRestores, error)
 	WaitRestore(ctx context.Context, id string) (web.RestoreInfo, error)
 	WaitWipe(ctx context.Context, id string) (web.WipeInfo, error)

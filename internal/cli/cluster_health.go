@@ -29,7 +29,8 @@ certificates. If those pass, it runs Talos' own health check. It also compares e
 version, schematic, hostname, role and machine config with the inventory, and reports a
 member that has no file there.
 
-health prints what fails with its remedy, and a summary. It ends as soon as the cluster is
+health prints what fails, a summary, and the same cause and next step as status. For that,
+it asks the BMCs of the nodes that do not respond. It ends as soon as the cluster is
 known to be unhealthy; with --timeout, it waits for a recovery. -o wide lists every node,
 check and certificate. On a host that lacks the cluster's keys, health shows the daemon's
 verdict, which omits Talos' own check.
@@ -43,14 +44,15 @@ configuration or inventory error.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			waits := cmd.Flags().Changed("timeout")
 			r, err := a.openCluster(cmd.Context())
-			if a.lacksKeys(err) {
+			if err != nil {
 				return a.askDaemonForHealth(cmd.Context(), err, timeout, waits)
 			}
+			s, err := a.open()
 			if err != nil {
 				return err
 			}
 			a.recallMachines(cmd.Context(), r)
-			return a.clusterHealth(cmd.Context(), r, timeout, waits)
+			return s.clusterHealth(cmd.Context(), r, timeout, waits)
 		},
 	}
 	const patience = time.Minute
@@ -58,20 +60,36 @@ configuration or inventory error.`,
 	return c
 }
 
+// askDaemonForHealth is for a host that lacks the keys, or whose files have the error for which the daemon has rejected a commit.
 func (a *app) askDaemonForHealth(ctx context.Context, cause error, timeout time.Duration, waits bool) error {
 	s, err := a.open()
 	if err != nil {
-		return err
+		return cause
 	}
 	if !waits {
 		timeout = 0
 	}
-	return s.withProbes(ctx, cause, func(remote *web.Client) error {
+
+	show := func(remote *web.Client) error {
 		if err := s.needCluster(ctx); err != nil {
 			return err
 		}
 		return s.showProbedHealth(ctx, remote, timeout)
-	})
+	}
+	if a.lacksKeys(cause) {
+		return s.withProbes(ctx, cause, show)
+	}
+
+	remote := s.findRejectingDaemon(ctx)
+	if remote == nil {
+		return cause
+	}
+	defer remote.Close()
+
+	s.rule.daemons = true // its inventory has the names
+	say(s.errOut, "warning: %v\nThis is the daemon's verdict on the inventory that it uses.\n", cause)
+
+	return webStatus(show(remote))
 }
 
 // recallMachines tells a cluster what the state knows. Health works without a state, as on a laptop.
@@ -96,7 +114,8 @@ func (a *app) recallMachines(ctx context.Context, r *health.Cluster) {
 	}
 }
 
-func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time.Duration, waits bool) error {
+func (s *session) clusterHealth(ctx context.Context, r *health.Cluster, timeout time.Duration, waits bool) error {
+	a := s.app
 	var (
 		nodes []health.Node
 		check health.Check
@@ -127,7 +146,8 @@ func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time
 			timeout = max(time.Until(deadline), pause)
 		}
 	})
-	if !asJSON {
+	isDecided := r.Status() == health.Unhealthy // otherwise Talos' own check may take long
+	if !asJSON && !isDecided {
 		if err := printNodeHealth(a.out, nodes, wide); err != nil {
 			return err
 		}
@@ -136,13 +156,23 @@ func (a *app) clusterHealth(ctx context.Context, r *health.Cluster, timeout time
 	if err != nil {
 		return err
 	}
-	return a.concludeHealth(r.Report(check, nodes))
+	report := s.diagnoseReport(ctx, r.Report(check, nodes))
+	if !asJSON && isDecided {
+		if err := printNodeHealth(a.out, report.listNodes(), wide); err != nil {
+			return err
+		}
+	}
+	return s.concludeHealth(report)
 }
 
 // concludeHealth prints the verdict, and returns its exit status.
-func (a *app) concludeHealth(report health.Report) error {
-	if err := a.printHealthReport(report, a.printsData()); err != nil {
+func (s *session) concludeHealth(report diagnosedReport) error {
+	if err := s.printHealthReport(report, s.printsData()); err != nil {
 		return err
+	}
+	if report.Condition != nil && !s.printsData() {
+		say(s.out, "\n")
+		s.printConditions(s.out, *report.Condition)
 	}
 	if !report.Healthy {
 		return &statusError{status: exitFailed}
@@ -150,11 +180,14 @@ func (a *app) concludeHealth(report health.Report) error {
 	return nil
 }
 
-func (a *app) printHealthReport(report health.Report, asJSON bool) error {
+func (a *app) printHealthReport(report diagnosedReport, asJSON bool) error {
 	if asJSON {
 		return a.printJSON(report)
 	}
 	verdict := map[health.Status]string{health.Healthy: "healthy", health.Unhealthy: "unhealthy", health.Unknown: "of unknown health"}[report.Status]
+	if report.isPlannedRepair() {
+		verdict = "degraded by a node on hold"
+	}
 	switch {
 	case report.Drifted && report.Status == health.Healthy:
 		verdict += ", but out of sync"
@@ -167,8 +200,9 @@ func (a *app) printHealthReport(report health.Report, asJSON bool) error {
 	case report.Healthy:
 		verdict += " and in sync"
 	}
-	a.printUnmanaged(report.Unmanaged)
-	printFindings(a.out, report, a.flags.output == "wide")
+	unexplained := report.omitExplained()
+	a.printUnmanaged(unexplained.Unmanaged)
+	printFindings(a.out, unexplained, a.flags.output == "wide")
 	var diffs []health.ConfigDiff
 	for _, n := range report.Nodes {
 		if n.Config != nil {

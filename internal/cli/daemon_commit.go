@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/cluster/controllers"
@@ -102,7 +101,7 @@ func (a *app) findHostFile(path string) string {
 // enterClone lets a command of git work for an operator who has no clone around the working directory.
 func (a *app) enterClone(line string) string {
 	commit := a.commit.Load()
-	if commit == nil || !strings.HasPrefix(line, "git ") {
+	if commit == nil {
 		return line
 	}
 	top := checkout.Top(commit.clone)

@@ -11,7 +11,6 @@ import (
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file sends an operator to the daemon's host for what its API does not offer: keys, BMC passwords, and the files of the state.
@@ -70,13 +69,10 @@ func (a *app) explainNoState(c *settings.File, err error, args ...string) error 
 
 // describePowerOnAtDaemon returns a second line for a recommended power-on, or "". Only reading the BMC password would show
 // whether this host has it, and that may prompt for a key.
-func (s *session) describePowerOnAtDaemon(c web.Condition) string {
-	if !advice.Runs(c.Next, advice.PowerOn) {
-		return ""
-	}
+func (s *session) describePowerOnAtDaemon(powerOn advice.Command) string {
 	d, found := findDaemonElsewhere(&s.config)
 	if !found {
 		return ""
 	}
-	return "\n  without the BMC password, " + formatForHost(d, c.Next)
+	return "\n  without the BMC password, " + formatForHost(d, powerOn.String())
 }

@@ -78,7 +78,11 @@ func (s *session) showProbedHealth(ctx context.Context, remote *web.Client, pati
 	const pause = 3 * time.Second
 	deadline := time.Now().Add(patience)
 	var report health.Report
-	var err error
+	d := client{remote, remote}
+	c, err := s.diagnose(ctx, d, s.flags.cluster)
+	if err != nil {
+		return err
+	}
 	s.meanwhile(func() string { return "waiting for the daemon's verdict" }, func() {
 		report, err = s.readProbedHealth(ctx, remote)
 		for err == nil && report.Status != health.Healthy && time.Until(deadline) > pause {
@@ -95,13 +99,16 @@ func (s *session) showProbedHealth(ctx context.Context, remote *web.Client, pati
 			markSilentNodes(&report, fresh)
 		}
 	})
+	if err == nil && patience > 0 {
+		c, err = s.condition(ctx, d, s.flags.cluster)
+	}
 	if err == nil && !s.asJSON {
 		err = printNodeHealth(s.out, report.Nodes, s.flags.output == "wide")
 	}
 	if err != nil {
 		return err
 	}
-	return s.concludeHealth(report)
+	return s.concludeHealth(diagnosedReport{report, c}.withStepsAsHints())
 }
 
 func (s *session) readProbedHealth(ctx context.Context, remote *web.Client) (health.Report, error) {

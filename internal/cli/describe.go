@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/cluster/condition"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/install"
@@ -72,7 +73,10 @@ func (a *app) describeNode(ctx context.Context, name string, parts bool) error {
 			detail.Condition, err = s.condition(ctx, d, cluster)
 		}
 		if c := detail.Condition; c != nil && !s.asJSON {
-			printConditions(s.out, *c)
+			s.printConditions(s.out, *c)
+		}
+		if err == nil && !s.asJSON {
+			detail = s.withoutOutdatedAdvice(ctx, d, detail)
 		}
 		switch {
 		case err != nil:
@@ -84,6 +88,23 @@ func (a *app) describeNode(ctx context.Context, name string, parts bool) error {
 		}
 		return printDetail(s.out, detail)
 	})
+}
+
+// withoutOutdatedAdvice leaves a node the same hints as status does.
+func (s *session) withoutOutdatedAdvice(ctx context.Context, d client, detail web.NodeDetail) web.NodeDetail {
+	c := *cmp.Or(detail.Condition, &web.Condition{})
+
+	if r := detail.Record; r != nil && r.Hint != "" {
+		history, _ := d.History(ctx, detail.Cluster) // an older daemon has none
+		detail.Record = new(*r)
+		detail.Record.Hint = adviseFromToday(*r, *cmp.Or(detail.Health, &web.NodeHealth{}), c, history)
+	}
+	if detail.Health != nil && condition.ExplainsHealth(c) {
+		detail.Health = new(*detail.Health)
+		detail.Health.Hint = ""
+	}
+
+	return detail
 }
 
 // findNode returns the one node that NODE or CLUSTER/NODE means.

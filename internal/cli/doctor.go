@@ -62,7 +62,7 @@ func (a *app) doctor(ctx context.Context) error {
 	options.Pool = s.bmcs
 	found, clusters := s.checkInventory(&options)
 	found = append(found, examineCertificate(s.config.Admin)...)
-	configuration := diagnosis(&s.config)
+	configuration := examineSettings(&s.config)
 	if configuration.Result == doctor.Fail {
 		configuration.Hint = cmp.Or(proposeInit(a), configuration.Hint)
 	}
@@ -88,8 +88,8 @@ func (a *app) doctor(ctx context.Context) error {
 	return nil
 }
 
-// diagnosis returns whether `serve` and runs accept the configuration.
-func diagnosis(c *settings.File) doctor.Finding {
+// examineSettings returns whether `serve` and runs accept the configuration.
+func examineSettings(c *settings.File) doctor.Finding {
 	finding := doctor.Finding{Check: "configuration", Result: doctor.OK, Message: "machines can boot with it"}
 	if err := c.Works(); err != nil {
 		finding.Result, finding.Message = doctor.Fail, err.Error()

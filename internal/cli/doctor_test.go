@@ -22,7 +22,7 @@ func TestTheDoctorOnlyWarnsOfAnAddressThatAnotherControllerMayHave(t *testing.T)
 	c.Network.Interface = "lo"
 	c.Network.Address = netip.MustParseAddr("192.0.2.9")
 	c.DHCP.Mode = settings.ModeProxy
-	if d := diagnosis(&c); d.Result != doctor.Warn || !strings.Contains(d.Message, "not an address of this host") {
+	if d := examineSettings(&c); d.Result != doctor.Warn || !strings.Contains(d.Message, "not an address of this host") {
 		t.Errorf("the doctor says %+v", d)
 	}
 }

@@ -30,7 +30,7 @@ func (s *session) runJob(ctx context.Context, d client, job jobCommand) (err err
 		return planError(ctx, err)
 	}
 	if err := job.review(); err != nil || s.flags.dryRun {
-		return err
+		return s.diagnoseFailure(ctx, d, err)
 	}
 	if err := job.confirm(ctx); err != nil {
 		return err
@@ -52,7 +52,7 @@ func (s *session) runJob(ctx context.Context, d client, job jobCommand) (err err
 	if err != nil {
 		return err
 	}
-	return job.report()
+	return s.diagnoseFailure(ctx, d, job.report())
 }
 
 // runRepeatableJob is runJob for a job that the same command continues.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/cluster/condition"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -67,9 +68,10 @@ func (s *session) reportPlan(ctx context.Context, d client, p wholePlan) error {
 		return err
 	}
 	p.Restore = unfinishedOf(pending.Unfinished, p.Cluster)
-	if p.Condition, err = s.condition(ctx, d, p.Cluster); err != nil {
+	if p.Condition, err = s.diagnosePlan(ctx, d, p.Plan); err != nil {
 		return err
 	}
+	p.Nodes = s.adviseFromCondition(p.Nodes, p.Condition)
 	if p.Uncompared = append(uncomparedNodes(p.Plan), p.Uncompared...); p.compared {
 		p.Summary = planSummary(p)
 	}
@@ -79,19 +81,52 @@ func (s *session) reportPlan(ctx context.Context, d client, p wholePlan) error {
 	return &statusError{status: exitRefused}
 }
 
+// diagnosePlan does not probe a cluster that is yet to be installed, unless a job of it is open.
+func (s *session) diagnosePlan(ctx context.Context, d client, p install.Plan) (*web.Condition, error) {
+	if p.Count(install.ActionInstall, install.ActionFail) == len(p.Nodes) {
+		if c, err := s.condition(ctx, d, p.Cluster); c == nil || len(c.Blockers) == 0 {
+			return c, err
+		}
+	}
+
+	return s.diagnose(ctx, d, p.Cluster)
+}
+
+// adviseFromCondition replaces the remedies of the held nodes that are down, because the installer only knows each machine alone.
+func (s *session) adviseFromCondition(nodes []install.PlanNode, c *web.Condition) []install.PlanNode {
+	c = cmp.Or(c, &web.Condition{})
+	hasMembers := slices.ContainsFunc(nodes, func(n install.PlanNode) bool { return n.Action == install.ActionDone || n.Action == install.ActionSkip })
+
+	nodes = slices.Clone(nodes)
+	for i, n := range nodes {
+		b, found := condition.FindCause(*c, n.Node)
+		isNamed := slices.ContainsFunc(c.Blockers, func(b web.Blocker) bool { return slices.Contains(b.Nodes, n.Node) })
+
+		switch {
+		case n.Action != install.ActionHold || n.Reinstall:
+		case n.Cause == install.CauseHeld && hasMembers && !isNamed && !s.asJSON:
+			nodes[i].Hint = "no job waits for it, so the hold can stay"
+		case !found || n.Cause != install.CauseConfigured || n.Was != "": // the hold has another reason
+		case s.asJSON:
+			nodes[i].Hint = b.Step.Sentence()
+		default:
+			nodes[i].Hint = "see the condition above"
+		}
+	}
+
+	return nodes
+}
+
 // printPlan prints a plan: as a table, in Markdown, or as one JSON document.
 func (s *session) printPlan(p wholePlan) error {
 	if s.asJSON {
 		return s.printJSON(p)
 	}
-	if p.Condition != nil {
-		p.Condition = new(omitObstacles(*p.Condition, p.Rollouts))
-	}
 	switch {
 	case s.printsMarkdown():
 		return planMarkdown(s.out, p)
 	case p.Condition != nil:
-		printConditions(s.out, *p.Condition)
+		s.printConditions(s.out, *p.Condition)
 	}
 	var err error
 	if !p.Inventory.Unmerged || len(p.Nodes) > 0 {

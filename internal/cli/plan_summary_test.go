@@ -61,18 +61,6 @@ func TestACommentOnlyHasTheCommandsThatAPersonMustRun(t *testing.T) {
 	}
 }
 
-func TestAPlanNamesAnObstacleOnce(t *testing.T) {
-	t.Parallel()
-	c := web.Condition{Blockers: []web.Blocker{
-		{Code: web.BlockerRolloutBlocked, Reason: "downgrade", Message: "the upgrade is blocked: it is newer"},
-		{Code: web.BlockerRolloutBlocked, Reason: "held", Message: "the upgrade is blocked: ada holds it"},
-	}}
-	rollouts := []web.Rollout{{Findings: []web.Obstacle{{Code: "downgrade", Text: "it is newer"}}}}
-	if left := omitObstacles(c, rollouts).Blockers; len(left) != 1 || left[0].Reason != "held" {
-		t.Errorf("the condition keeps %+v, want only the hold", left)
-	}
-}
-
 func TestAPlanDoesNotPromiseThatTheDaemonAppliesABreakingChange(t *testing.T) {
 	t.Parallel()
 	var p wholePlan

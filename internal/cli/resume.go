@@ -174,7 +174,7 @@ func (r *resumption) lift(ctx context.Context, d client) (err error) {
 // preview shows what liftAndCleanUp would lead to.
 func (r *resumption) preview(ctx context.Context, d client) error {
 	if r.before.Cluster != "" {
-		printConditions(r.s.out, r.before)
+		r.s.printConditions(r.s.out, r.before)
 	} else {
 		say(r.s.out, "%s is not suspended\n", r.s.flags.cluster)
 	}

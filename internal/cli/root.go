@@ -89,6 +89,8 @@ type app struct {
 	commit atomic.Pointer[daemonCommit]
 	// cloneIsStale means that the operator's files lack a commit that the daemon has.
 	cloneIsStale atomic.Bool
+	// epilogue prints the last lines of a command that fails, after its error. It may be nil.
+	epilogue func()
 	// completing is set if a shell asks for completions.
 	completing bool
 }
@@ -188,6 +190,9 @@ func (a *app) exitStatus(err error) int {
 		say(a.errOut, "provision: %s\n", lines(status.message))
 	}
 	a.adviseOnMissingKey(err)
+	if a.epilogue != nil {
+		a.epilogue()
+	}
 	return status.status
 }
 

@@ -118,6 +118,9 @@ func (s *session) runPlan(ctx context.Context, d client, request web.RunRequest,
 	}
 	showsRisks := !s.asJSON && terminalOf(s.out) != nil && len(troublesOf(answer.Plan.Nodes)) == 0
 	if err := s.confirm(ctx, answer.Plan, showsRisks); err != nil {
+		if planStatus(answer.Plan) != nil {
+			return s.diagnoseFailure(ctx, d, err)
+		}
 		return err
 	}
 	var records []store.Node
@@ -143,7 +146,7 @@ func (s *session) runPlan(ctx context.Context, d client, request web.RunRequest,
 		}
 	}
 	if err != nil {
-		return err
+		return s.diagnoseFailure(ctx, d, err)
 	}
 	s.warnOfLeftSuspensions(ctx, d)
 	return reportSkippedReinstall(answer.Plan)

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/internal/setup/checkout"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -85,8 +86,11 @@ func adviseOnlyPull(c web.Condition) web.Condition {
 	c.Blockers = slices.Clone(c.Blockers)
 	for i := range c.Blockers {
 		c.Blockers[i].Hint = ""
-		c.Blockers[i].Command = "git pull"
-		c.Next = "git pull"
+		c.Blockers[i].Step = advice.RunPrograms([]string{"git", "pull"})
+		c.Blockers[i].Instead = nil
+		c.Blockers[i].Command = c.Blockers[i].Step.String()
+		c.Next = c.Blockers[i].Command
 	}
+	c.Unprobed = false
 	return c
 }

@@ -132,7 +132,7 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 		nodes = s.withRemovals(ctx, now.withRestores(s.withNodesNotRun(ctx, nodes, picked)))
 	}
 	if explains {
-		printConditions(a.out, now.conditions...)
+		s.printConditions(a.out, now.conditions...)
 		printFailedJobs(a.out, findUnexplainedFailures(now.history, now.conditions))
 	}
 	if err := format.print(a.out, format.shows(nodes), explains); err != nil {
@@ -140,13 +140,13 @@ func (a *app) status(ctx context.Context, f statusFlags) error {
 	}
 	if f.watch {
 		if !explains {
-			printConditions(a.errOut, now.conditions...)
+			s.printConditions(a.errOut, now.conditions...)
 		}
 		return s.watchStatus(ctx, format, picked, nodes)
 	}
 	if explains {
 		printUnprobed(a.out, nodes)
-		printRemedies(a.out, withoutEndedHints(now, withoutHintsOf(now.conditions, nodes)))
+		printRemedies(a.out, now.withAdviceOfToday(nodes))
 		printVerdicts(a.out, now.verdicts, nodes)
 	}
 	return nil

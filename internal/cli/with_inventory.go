@@ -118,3 +118,8 @@ type localPreview struct {
 func (p localPreview) Conditions(ctx context.Context, cluster string) ([]web.Condition, error) {
 	return p.original.Conditions(ctx, cluster)
 }
+
+// Diagnose asks the original, like Conditions.
+func (p localPreview) Diagnose(ctx context.Context, cluster string) (web.Condition, error) {
+	return p.original.Diagnose(ctx, cluster)
+}

@@ -4,7 +4,7 @@
 // This area may import these packages of the module, and those below them:
 //
 //	internal/safety internal/config internal/input internal/util internal/jobs/rollout
-//	provisioner/clock provisioner/kubernetes provisioner/lifecycle provisioner/machineconfig provisioner/machines
+//	provisioner/clock provisioner/install provisioner/kubernetes provisioner/lifecycle provisioner/machineconfig provisioner/machines
 //	provisioner/store provisioner/talos provisioner/upgrade provisioner/web
 //	bmc inventory
 package cluster

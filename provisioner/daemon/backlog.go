@@ -20,7 +20,7 @@ import (
 func (in *installer) describeCluster(cluster string) (backlog.Cluster, error) {
 	pause, err := in.findPause(cluster)
 
-	return backlog.Cluster{AutoInstall: in.settings.get().AutoInstall, InstallPause: pause}, err
+	return backlog.Cluster{AutoInstall: in.settings.get().AutoInstall && !in.own, InstallPause: pause}, err
 }
 
 // findPause says why the daemon starts no installation now. A job that a person has stopped, or that a command has left
@@ -83,7 +83,7 @@ func (d *Daemon) findNonMembers(l *leading, nodes []inventory.Node) nonMembers {
 func (d *Daemon) readBacklogs() (map[string]backlog.Cluster, error) {
 	g := d.inventory.newestGeneration()
 	l, _ := d.leadership.leader()
-	if d.own || l == nil || g.Tree == nil {
+	if l == nil || g.Tree == nil || d.own && !l.hasSweptOnce() {
 		return nil, nil
 	}
 
@@ -103,7 +103,8 @@ func (d *Daemon) readBacklogs() (map[string]backlog.Cluster, error) {
 	for i, m := range known.FindAll(g.Tree.Nodes) {
 		n := g.Tree.Nodes[i]
 		health, isCandidate := candidates.healths[n.ID()]
-		if !isCandidate {
+		isFirstInstallation := d.own && !candidates.hasMembers[n.Cluster] // the plan of the command says it all
+		if !isCandidate || isFirstInstallation {
 			continue
 		}
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -22,12 +23,13 @@ type comparisonCache struct {
 	syncedCommits map[string]string    // the last commit with which the cluster was in sync
 	// cleanupErrors say why the daemon cannot end a rollout that the inventory no longer asks for.
 	cleanupErrors map[string]string
+	recoveries    map[string]time.Time // when a node has last become healthy
 }
 
 func newComparisonCache() *comparisonCache {
 	return &comparisonCache{
 		newest: map[string]web.Comparison{}, differing: map[string][]stopped{}, changes: map[string]int{},
-		syncedCommits: map[string]string{}, cleanupErrors: map[string]string{},
+		syncedCommits: map[string]string{}, cleanupErrors: map[string]string{}, recoveries: map[string]time.Time{},
 	}
 }
 
@@ -45,6 +47,20 @@ func (cc *comparisonCache) listCleanupErrors() map[string]string {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
 	return maps.Clone(cc.cleanupErrors)
+}
+
+func (cc *comparisonCache) noteRecovery(cluster string) {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+
+	cc.recoveries[cluster] = time.Now()
+}
+
+func (cc *comparisonCache) listRecoveries() map[string]time.Time {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
+
+	return maps.Clone(cc.recoveries)
 }
 
 func (cc *comparisonCache) keepComparison(c web.Comparison, differing []stopped, g source.Generation) {

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -33,29 +32,44 @@ func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Conditio
 	if err != nil {
 		return nil, err
 	}
-	stored := condition.Stored{Records: records, Backlogs: backlogs, CleanupErrors: d.comparisons.listCleanupErrors()}
+	withdrawn, err := d.findWithdrawnRuns(names)
+	if err != nil {
+		return nil, err
+	}
+	l, _ := d.leadership.leader()
+	stored := condition.Stored{
+		Records: records, Backlogs: backlogs, CleanupErrors: d.comparisons.listCleanupErrors(), Withdrawn: withdrawn,
+		Recoveries: d.comparisons.listRecoveries(), IsOfCommand: d.own, Unprobed: d.own && !l.hasSweptOnce(),
+	}
 	all, err := condition.Read(ctx, d, stored, names, time.Now())
 	for i := range all {
-		if d.own { // it has only just begun to look, so it cannot date a blocker
-			err = errors.Join(err, d.adviseWithdrawn(&all[i]))
-		} else {
+		if !d.own { // that of a command has only just begun to look, so it cannot date a blocker
 			d.blockers.dateBlockers(&all[i])
 		}
 	}
 	return all, err
 }
 
-// adviseWithdrawn is for a command that has read the inventory. A serving daemon ends such a rollout by itself.
-func (d *Daemon) adviseWithdrawn(c *web.Condition) error {
+// findWithdrawnRuns returns the IDs of the rollouts that the inventory of a command no longer asks for. A serving daemon ends
+// those by itself.
+func (d *Daemon) findWithdrawnRuns(clusters []string) (ids []string, err error) {
 	g := d.inventory.newestGeneration()
-	if g.Tree == nil || !c.Has(web.BlockerRolloutFailed, web.BlockerRolloutStopped) {
-		return nil
+	if !d.own || g.Tree == nil {
+		return nil, nil
 	}
-	run, err := lastRun(d.opts.Store, c.Cluster)
-	if err == nil && d.suspender.isWithdrawnRun(g, run) {
-		condition.AdviseWithdrawn(c, run.ID)
+
+	for _, name := range clusters {
+		run, err := lastRun(d.opts.Store, name)
+		if err != nil {
+			return nil, err
+		}
+
+		if d.suspender.isWithdrawnRun(g, run) {
+			ids = append(ids, run.ID)
+		}
 	}
-	return err
+
+	return ids, nil
 }
 
 // UnfinishedRotations returns how far the rotations of secrets have come, by the names of the current inventory. It decrypts nothing.

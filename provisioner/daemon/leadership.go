@@ -26,8 +26,11 @@ type leading struct {
 	backups      backupSchedules
 	suspensions  []store.Suspension    // as watchSuspensions has last seen them
 	swept        atomic.Pointer[sweep] // nil before the first one
+	sweptOnce    atomic.Bool           // the daemon of a command has probed on request
 	renewing     sync.Mutex            // keeps an older generation from replacing a newer one in the controller
 }
+
+func (l *leading) hasSweptOnce() bool { return l != nil && l.sweptOnce.Load() }
 
 func (l *leading) wake() {
 	select {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/probe"
@@ -33,6 +34,8 @@ type sweep struct {
 	health   map[string]web.NodeHealth // by the node's ID
 	clusters []web.ClusterHealth
 	at       time.Time
+	// requests is how many requests for a probe it answers.
+	requests int64
 }
 
 // prober watches the health of the nodes and the clusters. Its results belong to a leadership.
@@ -45,6 +48,8 @@ type prober struct {
 	events      *eventLog
 	open        *openJobs
 	queue       *rolloutQueue
+
+	requests atomic.Int64 // counts the calls of probeNow
 }
 
 // probeNodes sweeps at each interval, and sooner after a job or a change of the inventory, until the leadership ends.
@@ -56,10 +61,12 @@ func (pr *prober) probeNodes(l *leading) error {
 	case <-l.resumed: // the interrupted runs have their nodes again
 	case <-l.ctx.Done():
 	}
-	p := &probe.Prober{Store: pr.opts.Store, Site: pr.opts.Site, Elsewhere: pr.ofAnotherSite, Working: pr.working, Tell: pr.tellHealth}
+	var seen probeTrigger
+	p := pr.newProber()
+	p.Tell = pr.tellHealth
 	firstSweep := sync.OnceValue(time.Now)
 	p.Publish = func(health map[string]web.NodeHealth, clusters []web.ClusterHealth) {
-		pr.compareRecovered(l.swept.Swap(&sweep{health, clusters, time.Now()}), health, firstSweep())
+		pr.compareRecovered(l.swept.Swap(&sweep{health, clusters, time.Now(), seen.requests}), health, firstSweep())
 		if err := pr.open.settleHealthy(health, pr.jobs.isBusy); err != nil {
 			pr.opts.Log.Warn("the open installations could not be compared with the health of their nodes", "error", err)
 		}
@@ -68,7 +75,6 @@ func (pr *prober) probeNodes(l *leading) error {
 	defer p.Wait()
 	var (
 		last       time.Time
-		seen       probeTrigger
 		complained string
 		unpin      = func() {}
 	)
@@ -76,7 +82,7 @@ func (pr *prober) probeNodes(l *leading) error {
 	for pause := time.Duration(0); clock.Sleep(l.ctx, pause) == nil; {
 		g, now := pr.probeTrigger()
 		interval := pr.settings.get().ProbeInterval
-		pause = min(time.Second, cmp.Or(interval, time.Second))
+		pause = min(probePoll, cmp.Or(interval, probePoll))
 		if interval <= 0 || now == seen && time.Since(last) < interval {
 			continue
 		}
@@ -92,8 +98,12 @@ func (pr *prober) probeNodes(l *leading) error {
 			}
 			p.Follow(g.Tree.Nodes, func() probe.Sources { return pr.host.probes.ProbeSources(g) })
 		}
+		sweepNodes := p.Sweep
+		if now.requests != seen.requests {
+			sweepNodes = p.SweepOnRequest
+		}
 		last, seen = time.Now(), now
-		problem := fault.Text(surviving(func() error { return p.Sweep(l.ctx, interval) }))
+		problem := fault.Text(surviving(func() error { return sweepNodes(l.ctx, interval) }))
 		if problem != "" && problem != complained && l.ctx.Err() == nil {
 			pr.opts.Log.Error("node probes failed; retrying", "error", problem)
 		}
@@ -102,14 +112,22 @@ func (pr *prober) probeNodes(l *leading) error {
 	return nil
 }
 
+// probePoll is the time between two looks whether a sweep is due.
+const probePoll = 250 * time.Millisecond
+
+func (pr *prober) newProber() *probe.Prober {
+	return &probe.Prober{Store: pr.opts.Store, Site: pr.opts.Site, Elsewhere: pr.ofAnotherSite, Working: pr.working}
+}
+
 // probeTrigger changes when a sweep is due early.
 type probeTrigger struct {
 	generation       string
 	reloads, changes int
+	requests         int64
 }
 
 func (pr *prober) probeTrigger() (source.Generation, probeTrigger) {
-	t := probeTrigger{reloads: pr.inventory.countReloads(), changes: pr.comparisons.countAllChanges()}
+	t := probeTrigger{reloads: pr.inventory.countReloads(), changes: pr.comparisons.countAllChanges(), requests: pr.requests.Load()}
 	g := pr.inventory.newestGeneration()
 	t.generation = fmt.Sprint(g.ID, g.Loaded)
 	return g, t
@@ -152,7 +170,8 @@ func (pr *prober) compareRecovered(previous *sweep, health map[string]web.NodeHe
 	}
 
 	for cluster := range due {
-		pr.comparisons.compareSoon(cluster)
+		pr.comparisons.noteRecovery(cluster)
+		pr.queue.retryNow(cluster)
 	}
 }
 
@@ -161,12 +180,12 @@ func (pr *prober) compareRecovered(previous *sweep, health map[string]web.NodeHe
 const interruptedGrace = 15 * time.Minute
 
 // working returns the IDs of the nodes that jobs are changing now. A node that only waits for its turn is not among them.
-func (pr *prober) working(records []store.Node) (map[string]bool, error) {
+func (pr *prober) working(records []store.Node) (map[string]probe.Work, error) {
 	holders, err := pr.opts.Store.Holders() // they include the jobs of other controllers
 	if err != nil {
 		return nil, err
 	}
-	working, claimed, active := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	working, claimed, active := map[string]probe.Work{}, map[string]bool{}, map[string]bool{}
 	for _, h := range holders {
 		claimed[h.Key] = true
 	}
@@ -174,14 +193,18 @@ func (pr *prober) working(records []store.Node) (map[string]bool, error) {
 		active[j.past.ID] = true
 		if !is[*installOp](j.job) { // the records show how far an installation is
 			for _, name := range j.nodes {
-				working[j.past.Cluster+"/"+name] = true
+				working[j.past.Cluster+"/"+name] = probe.Active
 			}
 		}
 	}
 	for _, r := range records {
 		id := r.Cluster + "/" + r.Name
-		if isUnderWay(r) && (active[r.Run] || claimed[id] || pr.mayContinue(r)) {
-			working[id] = true
+		switch {
+		case !isUnderWay(r), working[id] == probe.Active:
+		case active[r.Run], claimed[id]:
+			working[id] = probe.Active
+		case pr.mayContinue(r):
+			working[id] = probe.Interrupted
 		}
 	}
 	return working, nil
@@ -220,7 +243,7 @@ func lastSweep(l *leading, settings Settings) (last *sweep, whyNone string) {
 	switch {
 	case l == nil:
 		return nil, notLeading
-	case settings.ProbeInterval <= 0:
+	case settings.ProbeInterval <= 0 && !l.sweptOnce.Load():
 		return nil, "serve.probeInterval is 0s"
 	}
 	return cmp.Or(l.swept.Load(), &sweep{}), ""
@@ -238,7 +261,7 @@ func (pr *prober) healthOf(l *leading, settings Settings, n inventory.Node, work
 	}
 	last, whyNone := lastSweep(l, settings)
 	switch {
-	case pr.own:
+	case pr.own && !l.hasSweptOnce():
 		return web.Unprobed(n.Cluster, n.Name).Health
 	case pr.ofAnotherSite(n):
 		return unknown(web.ReasonNotProbed, notLeading)
@@ -276,11 +299,15 @@ func (d *Daemon) Statuses(_ context.Context, cluster string) ([]web.NodeStatus, 
 	if err != nil {
 		return nil, err
 	}
+	changed := lastChanges(records)
 	l, _ := d.leadership.leader()
 	syncOf := d.prober.syncs(l, g, records)
 	for _, n := range g.Tree.Nodes {
 		if cluster == "" || n.Cluster == cluster {
-			health := d.prober.healthOf(l, settings, n, working[n.ID()])
+			health := d.prober.healthOf(l, settings, n, false)
+			if working[n.ID()] != probe.Idle && !probe.IsOffSince(health, changed[n.ID()]) {
+				health = d.prober.healthOf(l, settings, n, true)
+			}
 			statuses = append(statuses, web.NodeStatus{Cluster: n.Cluster, Node: n.Name, Health: health, Sync: syncOf(n, health)})
 		}
 	}

@@ -28,7 +28,7 @@ func watching(t *testing.T) *Daemon {
 		Cluster: "demo", Status: web.ClusterHealthy,
 		Etcd:         []web.EtcdSize{{Node: "n1", Size: 900, InUse: 100, Quota: 8000}, {Node: "n2", Size: 800, InUse: 200, Quota: 2000}},
 		Certificates: []web.Expiry{{Name: "etcd-ca", NotAfter: time.Unix(2e9, 0)}},
-	}}, time.Now()})
+	}}, time.Now(), 0})
 	return d
 }
 

@@ -28,8 +28,8 @@ func (q *rolloutQueue) retryUpgrades() {
 	}
 }
 
-// retryAfterUncordon plans a waiting request again, since the cordon may have been its obstacle.
-func (q *rolloutQueue) retryAfterUncordon(name string) {
+// retryNow plans a waiting request again, since a cordon or a node that was down may have been its obstacle.
+func (q *rolloutQueue) retryNow(name string) {
 	q.comparisons.compareSoon(name)
 	q.mu.Lock()
 	defer q.mu.Unlock()

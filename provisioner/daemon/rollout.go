@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -123,11 +124,21 @@ func (o *rolloutOp) Run(ctx context.Context) error {
 	if o.request.Continue && errors.Is(err, upgrade.ErrParked) && reflect.DeepEqual(before.records, o.stored.records) {
 		o.updateRecord(o.forgetRefusedFlags)
 	}
+	if errors.Is(err, talos.ErrImageNotFound) {
+		o.updateRecord(o.noteMissingImage)
+	}
 	if errors.Is(err, upgrade.ErrFailed) && !o.isCorrected() {
 		o.noteFailedConfigs()
 		o.rollouts.suspender.suspendForFailure(o.describePlan(), o.result.Nodes)
 	}
 	return err
+}
+
+// noteMissingImage keeps the diagnosis from advising a continuation that would fail in the same way.
+func (o *rolloutOp) noteMissingImage(c *record.Cluster) {
+	if started := c.FindStarted(o.upgrade.RunID()); started != nil {
+		started.LacksImage = true
+	}
 }
 
 // updateRecord changes the record of the cluster after the rollout. That has its own result, so a failure is only logged.

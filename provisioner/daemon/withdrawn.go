@@ -154,7 +154,7 @@ func (ro *rolloutRunner) uncordon(ctx context.Context, u withdrawer, run storedR
 	}
 	if len(done.Uncordoned) > 0 {
 		ro.events.announce(run.Cluster, run.ID, lifecycle.Pending, "uncordoned "+strings.Join(done.Uncordoned, ", "), nil)
-		ro.queue.retryAfterUncordon(run.Cluster)
+		ro.queue.retryNow(run.Cluster)
 	}
 	return err
 }

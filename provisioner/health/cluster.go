@@ -104,7 +104,7 @@ func (r *Cluster) observe(ctx context.Context) error {
 		switch {
 		case !m.Node.Install || m.Member() || m.Unfinished:
 		case observation.Removed(r.observer.Known, m.Node): // no drift yet, so that a script can check the cluster after a removal
-			r.removed = append(r.removed, verdict.WarnOfRemoved(r.Name, m.Node.Name))
+			r.removed = append(r.removed, verdict.WarnOfRemoved(m.Node.Name))
 		default:
 			r.uninstalled = append(r.uninstalled, r.nodes[i])
 		}

@@ -40,7 +40,7 @@ func (h *Node) describe(n verdict.Node, found []verdict.Finding) {
 		h.Kubernetes = "NotReady"
 	}
 	for _, f := range found {
-		if f.Node == n.Name && f.Status != verdict.Healthy {
+		if f.Node == n.Name && f.Status != verdict.Healthy && f.Code != verdict.WrongMachine { // compare notes that as drift
 			h.Problems = append(h.Problems, f.Text)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -99,6 +100,9 @@ func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 			hold := n.machine.Known.Hold
 			seen.Held = hold != nil && !hold.Removed
 			seen.Fallback = n.machine.Known.FallbackRemedy()
+		}
+		if key, same, why := identity.Compare([]identity.Facts{n.Facts()}, seen.Talos.Facts); key.OfOneNode() && !same {
+			seen.Foreign = why
 		}
 		if object, listed := objects[seen.Talos.Kubernetes.Name]; listed {
 			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours}

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
@@ -23,15 +24,24 @@ func (h *Host) ProbeSources(g source.Generation) probe.Sources {
 			}
 			return talos.Admin{Access: access, Timeout: timeout}, nil
 		},
-		Power: h.powerState, Leases: h.leases(),
+		Power: h.readMachine, Leases: h.leases(),
 	}
 }
 
-func (h *Host) powerState(ctx context.Context, n inventory.Node) (bmc.PowerState, error) {
+// readMachine falls back to the power state, which a BMC may report although it cannot list its serials.
+func (h *Host) readMachine(ctx context.Context, n inventory.Node) (bmc.Identity, error) {
 	client, err := h.Client(ctx, n)
 	if err != nil {
-		return "", err
+		return bmc.Identity{}, err
 	}
 	defer func() { _ = client.Close(ctx) }() // a failed logout does not change the answer
-	return client.PowerState(ctx)
+
+	machine, err := client.Identify(ctx)
+	if err == nil || errors.Is(err, bmc.ErrUnreachable) || errors.Is(err, bmc.ErrUnauthorized) {
+		return machine, err
+	}
+
+	state, err := client.PowerState(ctx)
+
+	return bmc.Identity{PowerState: state}, err
 }

@@ -47,7 +47,8 @@ func BenchmarkSweep(b *testing.B) {
 	defer func() { _ = state.Close() }()
 	h := host.New(host.Options{Store: state, Log: slog.New(slog.DiscardHandler)})
 	p := &probe.Prober{
-		Store: state, Working: func([]store.Node) (map[string]bool, error) { return map[string]bool{}, nil }, Tell: state.Tell,
+		Store: state, Tell: state.Tell,
+		Working: func([]store.Node) (map[string]probe.Work, error) { return map[string]probe.Work{}, nil },
 		Publish: func(health map[string]web.NodeHealth, _ []web.ClusterHealth) {
 			for _, n := range tree.Nodes {
 				if got := health[n.ID()]; got.Status != lifecycle.Healthy {

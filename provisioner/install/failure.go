@@ -72,7 +72,7 @@ const bootPortHint = "check that a port of the node is in the provisioning netwo
 // hints has what a person can do next, for each cause.
 var hints = map[Cause]string{
 	CauseIdentity:          "fix the serials in the inventory or the cabling, then run `provision plan` again",
-	CauseConfigured:        "to wipe and reinstall it, pass it to --reinstall",
+	CauseConfigured:        "if it is a member of this cluster, it needs nothing; only to wipe and reinstall it, pass it to --reinstall",
 	CauseStaleEtcd:         "keep it off, and pass it to --reinstall",
 	CauseArguments:         "fix kernelArgs, ip, netmask, gateway, interface and vlan of the node in the inventory",
 	CauseNoBMC:             "give the node a bmc.address in the inventory",

@@ -28,7 +28,8 @@ func TestAMachineThatAnInterruptedReinstallSwitchedOffIsLeftToAPerson(t *testing
 			Record: store.Node{Run: "r1", State: string(Armed), Step: string(at)},
 		}
 		p := new(Controller).judgeSilent(PlanNode{Cluster: "b", Node: "node-1", installedBy: "r0"}, m, Request{})
-		if p.Action != ActionHold || !strings.Contains(p.Reason, want) || !strings.Contains(p.Hint, "--reinstall") {
+		wasToBeWiped := at != stepNone
+		if p.Action != ActionHold || !strings.Contains(p.Reason, want) || strings.Contains(p.Hint, "--reinstall") != wasToBeWiped {
 			t.Errorf("after step %q: %s, %q; %s", at, p.Action, p.Reason, p.Hint)
 		}
 	}

@@ -56,6 +56,6 @@ func (s Survey) findEtcdProblems(cluster string, maxLag uint64) []Finding {
 		return found
 	}
 	found[i].Text = "etcd cannot spare a member while a control plane is out of reach: " + wording.FoldNames(silent)
-	found[i].Hint = "bring it back first; if it is off, run " + advice.PowerOn.Of(cluster, silent...).Inline() + "; " + verdict.DeadHint(cluster, silent[0])
+	found[i].Hint = "bring it back first: " + advice.AskDiagnosis(cluster)
 	return found
 }

@@ -17,8 +17,7 @@ func TestI24TheEtcdMemberOfASilentControlPlaneIsNotTakenForAStrayOne(t *testing.
 		c.alarms = nil
 		plan, _ := c.command(defragRunner)
 		f := findingOf(plan, upgrade.CodeEtcdMembers)
-		powerOn := advice.PowerOn.Of(plan.Cluster, "cp-3").Inline()
-		if f.Blocks != upgrade.ScopeRun || !strings.Contains(f.Hint, powerOn) || strings.Contains(f.Hint, "remove-member") {
+		if f.Blocks != upgrade.ScopeRun || !strings.Contains(f.Hint, advice.AskDiagnosis(plan.Cluster)) || strings.Contains(f.Hint, "remove-member") {
 			t.Errorf("got %+v", f)
 		}
 	})

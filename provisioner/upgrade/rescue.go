@@ -3,6 +3,7 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
@@ -27,8 +28,9 @@ func (n *node) rescue(ctx context.Context, seen talos.Running) (transition, erro
 	case n.record.Rescued:
 		return gone(true, "it did not come back, even after a power cycle; its power is %s: %w", power, seen.Err)
 	case !n.r.o.BMCRescue && power == "Off": // the error of the connection would only guess
-		return transition{}, Failure(VerdictGone, "it did not come back, because it is powered off: run `%s`",
-			advice.PowerOn.Of(n.r.o.Cluster, n.record.Node).String())
+		return transition{}, &failure{
+			verdict: VerdictGone, err: errors.New("it did not come back, because it is powered off"), hint: advice.Text(advice.AskDiagnosis(n.r.o.Cluster)),
+		}
 	case !n.r.o.BMCRescue:
 		return gone(true, "it did not come back; its power is %s: %w", power, seen.Err)
 	}

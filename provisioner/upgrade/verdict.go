@@ -74,7 +74,7 @@ var remedies = map[Verdict]remedy{
 	VerdictOtherMachine:   {advice.Format("another machine has taken its address: check DHCP and the inventory; %s checks again", resumeHint), Verifying},
 	VerdictCordon:         {advice.Format("check the Kubernetes API; %s retries", resumeHint), ""},
 	VerdictDrain:          {advice.Format("the error says what keeps each pod or volume on the node; when that has changed, %s drains again", resumeHint), ""},
-	VerdictUncordon:       {advice.Format("the change is complete, but it is still cordoned; %s uncordons it", resumeHint), ""},
+	VerdictUncordon:       {advice.Format("it is still cordoned; %s finishes its turn, and uncordons it", resumeHint), ""},
 	VerdictNetBoot:        {advice.Format("its disk is unchanged, so a power cycle boots the previous version: check the machine's console and the log of the boot services; %s boots it from the network again", resumeHint), Drained},
 	VerdictComponent:      {advice.Format("check %s and %s; %s retries", advice.Talosctl("containers", "--kubernetes"), advice.Talosctl("logs", "kubelet"), resumeHint), ""},
 	VerdictManifests:      {manifestsHint(resumeHint), ""},

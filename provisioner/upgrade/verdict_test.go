@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -185,7 +186,7 @@ type poweredOff struct{ *world }
 
 func (poweredOff) PowerState(context.Context, string) (string, error) { return "Off", nil }
 
-func TestANodeThatIsOffGetsTheCommandThatPowersItOn(t *testing.T) {
+func TestANodeThatIsOffIsLeftToTheDiagnosis(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3, 2, "v1.13.4")
@@ -193,7 +194,7 @@ func TestANodeThatIsOffGetsTheCommandThatPowersItOn(t *testing.T) {
 		o := w.options("v1.13.9")
 		o.BMC = poweredOff{w}
 		_, err := w.upgrade(o)
-		if got := w.records["w-1"].Error; !errors.Is(err, upgrade.ErrFailed) || !strings.Contains(got, "provision bmc power on --cluster "+o.Cluster+" --node w-1") {
+		if got := w.records["w-1"].Hint; !errors.Is(err, upgrade.ErrFailed) || got != advice.AskDiagnosis(o.Cluster) {
 			t.Errorf("%v: %s", err, got)
 		}
 	})

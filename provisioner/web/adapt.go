@@ -29,6 +29,7 @@ type controller struct {
 	Wiper
 	commitPlanner
 	comparisonKeeper
+	diagnoser
 	inventoryFetcher
 	jobAbandoner
 	machineKeeper
@@ -55,6 +56,7 @@ func adaptController(c Controller) controller {
 		Wiper:               adapt.Or[Wiper](c, absent{}),
 		commitPlanner:       adapt.Or[commitPlanner](c, absent{}),
 		comparisonKeeper:    adapt.Or[comparisonKeeper](c, absent{}),
+		diagnoser:           adapt.Or[diagnoser](c, absent{}),
 		inventoryFetcher:    adapt.Or[inventoryFetcher](c, absent{}),
 		jobAbandoner:        adapt.Or[jobAbandoner](c, absent{}),
 		machineKeeper:       adapt.Or[machineKeeper](c, absent{}),
@@ -133,6 +135,10 @@ func (absent) PlanCommit(context.Context, string, string) (CommitPlan, error) {
 }
 func (absent) Hardware(context.Context, string, string) (bmc.Parts, error) {
 	return bmc.Parts{}, Unavailable(errors.New("this controller does not query BMCs for hardware"), "use the daemon of the node's site")
+}
+
+func (absent) Diagnose(context.Context, string) (Condition, error) {
+	return Condition{}, NotFound("this controller does not probe its nodes on request")
 }
 
 func (absent) FetchInventory(context.Context) (InventoryInfo, error) {

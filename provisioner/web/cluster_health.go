@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 )
 
@@ -29,6 +30,8 @@ type ClusterHealth struct {
 	Findings     []HealthIssue `json:"findings,omitempty"`
 	Etcd         []EtcdSize    `json:"etcd,omitempty"`
 	Certificates []Expiry      `json:"certificates,omitempty"`
+	// Quorum is held or lost. It is empty if that is unknown.
+	Quorum diagnosis.Quorum `json:"quorum,omitempty"`
 }
 
 // HealthIssue is one reason why a cluster is not healthy. With the status Healthy, it is a warning.

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/url"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // ConditionStatus sums up a Condition.
@@ -48,6 +48,8 @@ type Condition struct {
 	Next string `json:"next,omitempty"`
 	// Work is what the nodes need to be as the inventory asks. A Ready cluster has none.
 	Work []NodeWork `json:"work,omitempty"`
+	// Unprobed means that it follows from the state alone, so that a node which is down may come before Next.
+	Unprobed bool `json:"unprobed,omitempty"`
 }
 
 // Blocker is one thing that keeps a cluster from being Ready until an operator acts.
@@ -62,8 +64,20 @@ type Blocker struct {
 	Run string `json:"run,omitempty"`
 	// Hint says what to check or fix before Command, or what can be done instead.
 	Hint string `json:"hint,omitempty"`
-	// Command is only empty for the restart of a daemon that is no systemd service.
+	// Command is that of Step. It is empty if only work by hand helps.
 	Command string `json:"command,omitempty"`
+
+	// Cause is stable, and finer than Code. An older daemon sends neither it nor the following fields.
+	Cause diagnosis.Cause `json:"cause,omitempty"`
+	// Summary is the cause in one short line, and Detail the raw error. Message has both.
+	Summary string `json:"summary,omitempty"`
+	Detail  string `json:"detail,omitempty"`
+	// Evidence are sentences that support the summary, and Seen is the time of the oldest fact behind them.
+	Evidence []string  `json:"evidence,omitempty"`
+	Seen     time.Time `json:"seen,omitzero"`
+	// Step is what to do next, and Instead are its alternatives. Hint and Command are written from them.
+	Step    advice.Step   `json:"step,omitzero"`
+	Instead []advice.Step `json:"instead,omitempty"`
 }
 
 // The values of Blocker.Code.
@@ -84,6 +98,7 @@ const (
 	BlockerSettings       = "settings-drift"
 	BlockerUnmanaged      = "unmanaged-member"
 	BlockerOutOfSync      = "out-of-sync"
+	BlockerOnHold         = "on-hold"
 )
 
 // Has reports whether a blocker has one of some codes.
@@ -102,28 +117,39 @@ func (c Condition) Headline() string {
 
 // Via returns the condition with flags at the end of its provision commands, such as those that lead to the daemon.
 func (c Condition) Via(flags ...string) Condition {
-	complete := func(command string) string {
-		if len(flags) == 0 || !strings.HasPrefix(command, "provision ") {
-			return command
-		}
-		return command + " " + wording.Command(flags...)
-	}
-	c.Next, c.Blockers = complete(c.Next), slices.Clone(c.Blockers)
+	c.Next = advice.RunLine(c.Next).Via(flags...).String()
+	c.Blockers = slices.Clone(c.Blockers)
+
 	for i, b := range c.Blockers {
-		c.Blockers[i].Command = complete(b.Command)
+		b.Command = advice.RunLine(b.Command).Via(flags...).String()
+		b.Step = b.Step.Via(flags...)
+		b.Instead = slices.Clone(b.Instead)
+
+		for j, step := range b.Instead {
+			b.Instead[j] = step.Via(flags...)
+		}
+
+		c.Blockers[i] = b
 	}
+
 	return c
 }
 
 // Blocker describes the suspension as part of a condition.
 func (s Suspension) Blocker() Blocker {
-	b := Blocker{Code: BlockerSuspended, Reason: s.Cause, Message: s.Text(), Since: s.Since, Command: rollout.ResumeCommand(s.Cluster)}
+	b := Blocker{Code: BlockerSuspended, Cause: diagnosis.Suspended, Reason: s.Cause, Message: s.Text(), Summary: s.Text(), Since: s.Since}
+	b.Step = advice.Resume.Of(s.Cluster).Run()
+
 	if s.Restoring {
-		b.Hint, b.Command = "finish its etcd restore first", advice.Restore.Of(s.Cluster).String()
+		b.Step = advice.Restore.Of(s.Cluster).Run().Noting("finish its etcd restore first")
 	} else if s.Kind != "" {
-		b.Hint = "a running daemon ends this by itself once the inventory no longer asks any node for the stopped " +
+		b.Step.Text = "a running daemon ends this by itself once the inventory no longer asks any node for the stopped " +
 			cmp.Or(rollout.Of(s.Kind).Version, "config values") + "; without one, resume also after a revert"
 	}
+
+	b.Hint = b.Step.Text
+	b.Command = b.Step.String()
+
 	return b
 }
 
@@ -149,4 +175,18 @@ func (c *Client) Conditions(ctx context.Context, cluster string) ([]Condition, e
 		err = nil
 	}
 	return all, err
+}
+
+// diagnoser is a Controller that can probe its nodes on request.
+type diagnoser interface {
+	Diagnose(ctx context.Context, cluster string) (Condition, error)
+}
+
+func (s *Server) diagnose(c *call) (Condition, error) {
+	return s.control.Diagnose(c.Context(), c.PathValue("cluster"))
+}
+
+// Diagnose returns the condition of a cluster after a new probe of its nodes.
+func (c *Client) Diagnose(ctx context.Context, cluster string) (Condition, error) {
+	return post[Condition](ctx, c, planTimeout, "/diagnoses/"+url.PathEscape(cluster), nil)
 }

@@ -114,6 +114,7 @@ var bodies = map[string]struct{ request, answer any }{
 	"POST /api/v1/upgrades":                            {web.UpgradeRequest{}, web.UpgradeInfo{}},
 	"POST /api/v1/upgrades/{cluster}/stop":             {nil, nil},
 	"POST /api/v1/upgrades/{cluster}/abandon":          {nil, web.UpgradeInfo{}},
+	"POST /api/v1/diagnoses/{cluster}":                 {nil, web.Condition{}},
 	"POST /api/v1/comparisons/{cluster}":               {nil, web.Comparison{}},
 	"GET /api/v1/comparisons":                          {nil, []web.Comparison{}},
 	"GET /api/v1/clusters/{cluster}/commit-plan":       {nil, web.CommitPlan{}},

@@ -255,5 +255,9 @@ func suspensionRoutes() []route {
 		method: "GET", path: Prefix + "/conditions", role: roleRead, handler: readsCluster(controller.Conditions),
 		query: []parameter{queryParameter("cluster", "string", "Only this cluster.")},
 		id:    "conditions", summary: "The condition of every cluster: the commit in use, what is running, what blocks it, and the next command.", result: "The conditions by cluster.",
+	}, {
+		method: "POST", path: Prefix + "/diagnoses/{cluster}", role: roleAdmin, handler: returns((*Server).diagnose), slow: true,
+		id: "diagnose", summary: "Probe the nodes now, and ask the BMCs of the silent ones. This changes nothing.",
+		result: "The condition of the cluster afterwards.",
 	}}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -42,6 +43,8 @@ type NodeHealth struct {
 	Role              string `json:"role,omitempty"`
 	TalosVersion      string `json:"talosVersion,omitempty"`
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
+	// Machine has the further facts from which the diagnosis of a member follows.
+	Machine diagnosis.MachineFacts `json:"machine,omitzero"`
 }
 
 // ReasonNotProbed is the Reason of a node that this daemon does not probe, or has not probed yet.

@@ -3,12 +3,15 @@ package condition
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/backlog"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -25,9 +28,12 @@ type Facts struct {
 	Restores    web.PendingRestores
 	Comparison  web.Comparison
 	Health      web.ClusterHealth
-	// Nodes are only read for a cluster that is unhealthy.
-	Nodes  []web.NodeStatus
-	Backup web.BackupStatus
+	// Nodes may be missing for a healthy cluster without holds and open jobs.
+	Nodes []web.NodeStatus
+	// Failures are the records of the nodes that their last job has given up. They are read with Nodes.
+	Failures []store.Node
+	Holds    []store.Hold
+	Backup   web.BackupStatus
 	// Rotation is nil unless a rollout has begun a rotation of secrets that is not finished.
 	Rotation *record.Rotation
 	// Record has only those of its open jobs that no process works on.
@@ -36,52 +42,90 @@ type Facts struct {
 	Backlog backlog.Cluster
 	// CleanupError says why the daemon cannot end the stopped rollout, which the inventory no longer asks for.
 	CleanupError string
+	// Recovered is when a node has last become healthy, which outdates the findings of a comparison.
+	Recovered time.Time
+	// IsWithdrawn means that the inventory no longer asks for Rollout, and that no daemon ends it.
+	IsWithdrawn bool
+	// IsOfCommand means that no daemon runs, and Unprobed that the command has only read the state.
+	IsOfCommand, Unprobed bool
+
+	machineFacts diagnosis.Facts
+	// machines are the causes that lie in the machines and in etcd.
+	machines []diagnosis.Diagnosis
 }
 
-// kinds has every kind of blocker, in the order in which they should be cleared.
+// kinds has every kind of blocker, in the order in which one depends on another. A finder may give a blocker another cause.
 var kinds = []struct {
 	code   string
+	cause  diagnosis.Cause
 	status web.ConditionStatus
 	find   func(Facts) []web.Blocker
 }{
-	{web.BlockerRejected, web.ConditionBlocked, rejectedInventory}, // it refuses the commands of the others
-	{web.BlockerRestore, web.ConditionBlocked, unfinishedRestore},
-	{web.BlockerStaleEtcd, web.ConditionBlocked, staleMembers},
-	{web.BlockerRemoval, web.ConditionSuspended, findUrgent(record.KindRemoval)},
-	{web.BlockerRolloutStopped, web.ConditionSuspended, findUrgent(record.KindWipe)},
-	{web.BlockerRolloutFailed, web.ConditionSuspended, failedRollout},
-	{web.BlockerRolloutStopped, web.ConditionSuspended, stoppedRollout},
-	{web.BlockerInstallStopped, web.ConditionSuspended, findUrgent(record.KindInstall)},
-	{web.BlockerRolloutStopped, web.ConditionSuspended, unbegunRollouts},
-	{web.BlockerSuspended, web.ConditionSuspended, suspensions},
-	{web.BlockerUnhealthy, web.ConditionUnhealthy, unhealthy},
-	{web.BlockerRotation, web.ConditionDegraded, unfinishedRotation},
-	{web.BlockerRolloutBlocked, web.ConditionBlocked, blockedRollouts},
-	{web.BlockerRemoval, web.ConditionDegraded, findWaiting(record.KindRemoval)},
-	{web.BlockerRolloutStopped, web.ConditionDegraded, findWaiting(record.KindWipe)},
-	{web.BlockerInstallStopped, web.ConditionDegraded, findWaiting(record.KindInstall)},
-	{web.BlockerCordoned, web.ConditionDegraded, cordons},
-	{web.BlockerBackup, web.ConditionDegraded, failingBackup},
-	{web.BlockerSettings, web.ConditionDegraded, outdatedSettings},
-	{web.BlockerOutOfSync, web.ConditionOutOfSync, manualRollouts},
-	{web.BlockerOutOfSync, web.ConditionOutOfSync, leftOutNodes},
-	{web.BlockerUnmanaged, web.ConditionOutOfSync, unmanagedMembers}, // it may have the machine or the name of a new node
-	{web.BlockerOutOfSync, web.ConditionOutOfSync, uninstalledNodes},
+	{web.BlockerRejected, diagnosis.InventoryRejected, web.ConditionBlocked, rejectedInventory}, // it refuses the commands of the others
+	{web.BlockerRestore, diagnosis.RestoreUnfinished, web.ConditionBlocked, unfinishedRestore},
+	{web.BlockerUnhealthy, "", web.ConditionUnhealthy, findMachines(diagnosis.Cause.IsUrgent)},
+	{web.BlockerUnhealthy, diagnosis.HealthRule, web.ConditionUnhealthy, unhealthyBesideJobs},
+	{web.BlockerRolloutBlocked, diagnosis.NoInstaller, web.ConditionBlocked, missingImages},
+	{web.BlockerOnHold, "", web.ConditionBlocked, findMachines(isHoldOfJob)},
+	{web.BlockerUnhealthy, diagnosis.InstallFailed, web.ConditionUnhealthy, failedInstallations},
+	{web.BlockerRemoval, diagnosis.JobUnfinished, web.ConditionSuspended, findUrgent(record.KindRemoval)},
+	{web.BlockerRolloutStopped, diagnosis.JobUnfinished, web.ConditionSuspended, findUrgent(record.KindWipe)},
+	{web.BlockerInstallStopped, diagnosis.JobUnfinished, web.ConditionSuspended, controlPlaneInstallations},
+	{web.BlockerOutOfSync, diagnosis.NotInstalled, web.ConditionBlocked, missingControlPlanes},
+	{web.BlockerRolloutFailed, diagnosis.RolloutFailed, web.ConditionSuspended, failedRollout},
+	{web.BlockerRolloutStopped, diagnosis.JobUnfinished, web.ConditionSuspended, stoppedRollout},
+	{web.BlockerInstallStopped, diagnosis.JobUnfinished, web.ConditionSuspended, findUrgent(record.KindInstall)},
+	{web.BlockerRolloutStopped, diagnosis.JobUnfinished, web.ConditionSuspended, unbegunRollouts},
+	{web.BlockerSuspended, diagnosis.Suspended, web.ConditionSuspended, suspensions},
+	{web.BlockerUnhealthy, diagnosis.HealthRule, web.ConditionUnhealthy, unhealthy},
+	{web.BlockerRejected, diagnosis.SourceUnreachable, web.ConditionBlocked, unreachableSource},
+	{web.BlockerRotation, diagnosis.RotationUnfinished, web.ConditionDegraded, unfinishedRotation},
+	{web.BlockerRolloutBlocked, diagnosis.RolloutBlocked, web.ConditionBlocked, blockedRollouts},
+	{web.BlockerRemoval, diagnosis.JobUnfinished, web.ConditionDegraded, findWaiting(record.KindRemoval)},
+	{web.BlockerRemoval, diagnosis.JobUnfinished, web.ConditionDegraded, abandonedRemovals},
+	{web.BlockerRolloutStopped, diagnosis.JobUnfinished, web.ConditionDegraded, findWaiting(record.KindWipe)},
+	{web.BlockerInstallStopped, diagnosis.JobUnfinished, web.ConditionDegraded, findWaiting(record.KindInstall)},
+	{web.BlockerOnHold, "", web.ConditionDegraded, repairs},
+	{web.BlockerCordoned, diagnosis.Cordoned, web.ConditionDegraded, cordons},
+	{web.BlockerBackup, diagnosis.BackupFailing, web.ConditionDegraded, failingBackup},
+	{web.BlockerSettings, diagnosis.SettingsOutdated, web.ConditionDegraded, outdatedSettings},
+	{web.BlockerOutOfSync, diagnosis.RolloutPending, web.ConditionOutOfSync, manualRollouts},
+	{web.BlockerOutOfSync, diagnosis.RolloutBlocked, web.ConditionOutOfSync, leftOutNodes},
+	{web.BlockerUnmanaged, diagnosis.Unmanaged, web.ConditionOutOfSync, unmanagedMembers}, // it may have the machine or the name of a new node
+	{web.BlockerOutOfSync, diagnosis.NotInstalled, web.ConditionOutOfSync, uninstalledNodes},
+	{web.BlockerUnhealthy, diagnosis.NeverSeen, web.ConditionUnknown, unseenCluster},
+}
+
+// statusOfCause has the causes whose status is not that of their kind.
+var statusOfCause = map[diagnosis.Cause]web.ConditionStatus{
+	diagnosis.StaleEtcd: web.ConditionBlocked,
+	diagnosis.NoNetwork: web.ConditionUnknown, // the nodes may be fine
 }
 
 // Of returns the condition of a cluster.
 func Of(f Facts) web.Condition {
-	c := web.Condition{Cluster: f.Cluster, Work: f.listWork()}
+	f.machineFacts = f.describeMachines()
+	f.machines = diagnosis.Diagnose(f.machineFacts)
+
+	c := web.Condition{Cluster: f.Cluster, Work: f.listWork(), Unprobed: f.Unprobed}
 	if f.Inventory.Commit != nil {
 		c.Commit = f.Inventory.Commit.Hash
 	}
 	c.Running, c.Since = f.running()
 	for _, k := range kinds {
 		for _, b := range k.find(f) {
-			if b.Code = k.code; len(c.Blockers) == 0 {
-				c.Status, c.Since, c.Next = k.status, b.Since, b.Command
+			b.Code = cmp.Or(b.Code, k.code)
+			b.Cause = cmp.Or(b.Cause, k.cause)
+			b = writeTexts(b)
+
+			if len(c.Blockers) == 0 {
+				c.Status = cmp.Or(statusOfCause[b.Cause], k.status)
+				c.Since = b.Since
+				c.Next = b.Command
 			}
-			c.Blockers = append(c.Blockers, b)
+			if !slices.ContainsFunc(c.Blockers, func(earlier web.Blocker) bool { return reflect.DeepEqual(earlier, b) }) {
+				c.Blockers = append(c.Blockers, b)
+			}
 		}
 	}
 	if len(c.Blockers) > 0 {
@@ -96,6 +140,23 @@ func Of(f Facts) web.Condition {
 		c.Status = web.ConditionReady
 	}
 	return c
+}
+
+// writeTexts fills the fields for programs that know no steps.
+func writeTexts(b web.Blocker) web.Blocker {
+	b.Message = prefixed(b.Summary, b.Detail)
+	b.Command = b.Step.String()
+	b.Hint = advice.JoinHints(b.Step.Text, joinSentences(b.Instead))
+
+	return b
+}
+
+func joinSentences(steps []advice.Step) (text string) {
+	for _, step := range steps {
+		text = advice.JoinHints(text, step.Sentence())
+	}
+
+	return text
 }
 
 // running describes the job that is active, or else the one that the daemon is going to start.
@@ -141,10 +202,10 @@ func (f Facts) lastChange() (at time.Time) {
 	return at
 }
 
-// isCompared reports whether the comparison is newer than the inventory and every job (I14).
+// isCompared reports whether the comparison is newer than the inventory, every job and every recovery (I14).
 func (f Facts) isCompared() bool {
 	at := f.Comparison.Time
-	return !at.IsZero() && !f.isBusy() && !at.Before(f.Inventory.Loaded) && !at.Before(f.lastChange())
+	return !at.IsZero() && !f.isBusy() && !at.Before(f.Inventory.Loaded) && !at.Before(f.lastChange()) && !at.Before(f.Recovered)
 }
 
 // rollouts returns those that the cluster is known to need.
@@ -163,7 +224,7 @@ func (f Facts) unknown() string {
 	case h.Status != web.ClusterHealthy:
 		i := slices.IndexFunc(h.Findings, func(f web.HealthIssue) bool { return f.Status == web.ClusterUnknown })
 		if i < 0 {
-			return cmp.Or(f.describeHeldFailures(), "it has not been probed since its last job")
+			return "it has not been probed since its last job"
 		}
 		if issue := h.Findings[i]; issue.Code == string(verdict.WrongCluster) { // no other line has the remedy
 			return describeIssue(issue) + "; " + issue.Hint
@@ -179,20 +240,6 @@ func (f Facts) unknown() string {
 		return "it is healthy, and not all nodes are installed yet"
 	}
 	return ""
-}
-
-// describeHeldFailures is for the failing nodes that are no blockers, because somebody is working on them.
-func (f Facts) describeHeldFailures() string {
-	var names []string
-	for _, n := range f.Nodes {
-		if n.Health.Held && n.Health.Status.Failing() {
-			names = append(names, n.Node)
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	return wording.FoldNames(names) + ": not healthy, and on hold"
 }
 
 func describeIssue(f web.HealthIssue) string { return cmp.Or(prefixed(f.Node, f.Text), f.Code) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/internal/cluster/condition"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -46,6 +47,7 @@ func lacks(n backlog.Node) func(*condition.Facts) {
 func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 	t.Parallel()
 	const resume, rotate = "provision resume --cluster prod", "provision cluster rotate prod"
+	const powerOn = "provision bmc power on --cluster prod --node n1"
 	type summary struct {
 		Status web.ConditionStatus
 		Codes  []string
@@ -114,12 +116,41 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 		"a rack that is off": {
 			func(f *condition.Facts) {
 				for _, name := range []string{"n1", "n2", "n3"} {
-					f.Nodes = append(f.Nodes, web.NodeStatus{Node: name, Health: web.NodeHealth{Status: lifecycle.Down, Power: "Off"}})
+					f.Nodes = append(f.Nodes, web.NodeStatus{Node: name, Health: web.NodeHealth{Status: lifecycle.Down, Reason: "PoweredOff", Member: true, Power: "Off"}})
 					f.Health.Findings = append(f.Health.Findings, web.HealthIssue{Node: name, Status: web.ClusterUnhealthy})
 				}
 			},
 			summary{web.ConditionUnhealthy, []string{web.BlockerUnhealthy}, "provision bmc power on --cluster prod --node 'n[1-3]'"},
 		},
+		"a failed upgrade whose node is off": {
+			func(f *condition.Facts) {
+				failed(f)
+				f.Nodes = []web.NodeStatus{{Node: "n1", Health: web.NodeHealth{Status: lifecycle.Down, Reason: "PoweredOff", Member: true, Power: "Off"}}}
+			},
+			summary{web.ConditionUnhealthy, []string{web.BlockerUnhealthy, web.BlockerRolloutFailed, web.BlockerCordoned}, powerOn},
+		},
+		"a command that has never seen the cluster": {
+			func(f *condition.Facts) {
+				unseen := web.NodeHealth{Reason: "NeverSeen", Machine: diagnosis.MachineFacts{BMC: "bmc-n1"}}
+				*f = condition.Facts{Cluster: "prod", IsOfCommand: true, Nodes: []web.NodeStatus{{Node: "n1", Health: unseen}}}
+			},
+			summary{web.ConditionUnknown, []string{web.BlockerUnhealthy}, powerOn},
+		},
+		"an obstacle from before a node has recovered": {
+			func(f *condition.Facts) {
+				needs(web.Rollout{Findings: []web.Obstacle{{Code: "unreachable"}}})(f)
+				f.Recovered = f.Now.Add(time.Second)
+			},
+			summary{Status: web.ConditionUnknown},
+		},
+		"a git server that is down, beside a failed rollout": {
+			func(f *condition.Facts) {
+				failed(f)
+				f.Inventory.Refused = &web.Refusal{Reason: "unreachable"}
+			},
+			summary{web.ConditionSuspended, []string{web.BlockerRolloutFailed, web.BlockerRejected, web.BlockerCordoned}, resume},
+		},
+		"the first pass of a rotation": {needs(web.Rollout{RotationPass: "accept"}), summary{web.ConditionOutOfSync, []string{web.BlockerOutOfSync}, rotate}},
 		"an unsigned commit": {
 			func(f *condition.Facts) {
 				f.Inventory.Refused = &web.Refusal{Generation: "bbbbbbbbbbbbbbbb", Reason: "unsigned"}
@@ -221,5 +252,24 @@ func TestI26AStoppedRolloutThatTheDaemonCannotEndSaysWhy(t *testing.T) {
 	c := condition.Of(f)
 	if c.Blockers[0].Hint != f.CleanupError || c.Work[0].Reason != backlog.ReasonOtherJob {
 		t.Errorf("the condition is %+v", c)
+	}
+}
+
+func TestI24AFailingEtcdMemberIsOnlyToBeReinstalledWhileTheOthersAreHealthy(t *testing.T) {
+	t.Parallel()
+
+	for other, isOffered := range map[lifecycle.Health]bool{lifecycle.Healthy: true, lifecycle.Degraded: false} {
+		f := ready()
+		f.Health.Quorum = diagnosis.QuorumHeld
+		f.Health.Findings = []web.HealthIssue{{Code: "not-running", Subject: "etcd", Node: "n1", Status: web.ClusterUnhealthy}}
+
+		machine := diagnosis.MachineFacts{ControlPlane: true, Install: true, BMC: "bmc"}
+		for name, status := range map[string]lifecycle.Health{"n1": lifecycle.Degraded, "n2": other, "n3": lifecycle.Healthy} {
+			f.Nodes = append(f.Nodes, web.NodeStatus{Node: name, Health: web.NodeHealth{Status: status, Member: true, Machine: machine}})
+		}
+
+		if b := condition.Of(f).Blockers[0]; (len(b.Instead) == 1) != isOffered {
+			t.Errorf("beside a node that is %s, the blocker is %+v", other, b)
+		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/backlog"
-	"github.com/talos-provision/provision/internal/cluster/probe"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
@@ -25,12 +25,14 @@ func title(u web.UpgradeInfo) string {
 	return strings.TrimSpace(text)
 }
 
+const identityHint = "add --identity FILE, unless the key of sops decrypts the snapshot"
+
 func unfinishedRestore(f Facts) (found []web.Blocker) {
 	for _, r := range f.Restores.Unfinished {
 		if r.Cluster == f.Cluster && !r.Active {
 			found = append(found, f.offerGivingUp(web.Blocker{
-				Message: "the etcd restore " + r.ID + " is unfinished, and blocks rollouts and backups", Run: r.ID, Since: f.findJob(r.ID).Finished,
-				Hint: "add --identity FILE, unless the key of sops decrypts the snapshot", Command: advice.Restore.Of(f.Cluster).String(),
+				Summary: "the etcd restore " + r.ID + " is unfinished, and blocks rollouts and backups", Run: r.ID, Since: f.findJob(r.ID).Finished,
+				Step: advice.Restore.Of(f.Cluster).Run().Noting(identityHint),
 			}))
 		}
 	}
@@ -38,18 +40,6 @@ func unfinishedRestore(f Facts) (found []web.Blocker) {
 		return found
 	}
 	return f.describeOpenJobs(func(j record.OpenJob) bool { return j.Kind == record.KindRestore })
-}
-
-func staleMembers(f Facts) (found []web.Blocker) {
-	for _, m := range f.Restores.Stale {
-		if m.Cluster == f.Cluster && !f.isBusy() {
-			found = append(found, web.Blocker{
-				Nodes: []string{m.Node}, Message: prefixed(m.Node, m.Text()), Since: m.Since, Hint: "keep it powered off until it is wiped",
-				Command: advice.Install.Of(f.Cluster, m.Node).With("--reinstall", m.Node).String(),
-			})
-		}
-	}
-	return found
 }
 
 // failedNodes returns those of a rollout that is stopped, or whose failure has suspended the cluster.
@@ -69,15 +59,7 @@ func failedRollout(f Facts) (found []web.Blocker) {
 			found[i].Nodes = append(found[i].Nodes, n.Node)
 			continue
 		}
-		b := web.Blocker{
-			Reason: n.Message, Nodes: []string{n.Node}, Run: f.Rollout.ID, Since: n.Since, Command: cmp.Or(f.recoveryCommand(n.Node), f.continueCommand()),
-			Message: prefixed("the "+f.rolloutTitle()+" failed on "+n.Node, prefixed(n.Message, n.Error)),
-			Hint:    joinHints(n.Hint, f.withdrawalHint(store.SuspendedByFailure)),
-		}
-		if commits := f.findBadCommits(n); commits != "" {
-			b.Hint += "; to try the same config again, run `" + b.Command + "`"
-			b.Command = revertCommand(commits)
-		}
+		b := f.describeFailure(n)
 		if f.Rollout.IsStopped() {
 			b = f.offerGivingUp(b)
 		}
@@ -86,15 +68,41 @@ func failedRollout(f Facts) (found []web.Blocker) {
 	return found
 }
 
-// recoveryCommand returns the command that brings a node back which the last upgrade has lost, or "".
-func (f Facts) recoveryCommand(node string) string {
-	turn := first(f.Rollout.Nodes, func(n web.UpgradeNode) bool { return n.Node == node })
-	status := first(f.Nodes, func(n web.NodeStatus) bool { return n.Node == node })
-	if turn.Fallback == "" || !probe.MayNetBoot(status.Health) {
-		return ""
-	}
-	return record.Fallback{Cluster: f.Cluster, Node: node, Version: turn.Fallback}.Command().String()
+// absences are the verdicts that only say that a node or its cluster was not there in time.
+var absences = []upgrade.Verdict{
+	upgrade.VerdictGone, upgrade.VerdictNotReady, upgrade.VerdictMaintenance, upgrade.VerdictOtherMachine, upgrade.VerdictCordon,
+	upgrade.VerdictUncordon, upgrade.VerdictStranded,
 }
+
+// describeFailure only keeps the stored hint while the facts of today say nothing else.
+func (f Facts) describeFailure(n web.UpgradeNode) web.Blocker {
+	b := web.Blocker{
+		Reason: n.Message, Nodes: []string{n.Node}, Run: f.Rollout.ID, Since: n.Since, Step: f.continueRollout(),
+		Summary: prefixed("the "+f.rolloutTitle()+" failed on "+n.Node, n.Message), Detail: n.Error,
+	}
+
+	health := f.findHealth(n.Node)
+	isBack := health.Status == lifecycle.Healthy && health.Checked.After(n.Since) && slices.Contains(absences, upgrade.Verdict(n.Message))
+
+	switch commits := f.findBadCommits(n); {
+	case f.IsWithdrawn:
+		b.Step.Text = withdrawnHint
+	case f.isExplained(n.Node):
+		b.Evidence = []string{"It can go on when " + n.Node + " works again."}
+	case isBack:
+		b.Evidence = []string{n.Node + " is healthy again."}
+	case commits != "":
+		b.Instead = []advice.Step{b.Step.If("to try the same config again")}
+		b.Step = revertCommits(commits).Noting(n.Hint)
+	default:
+		b.Step.Text = n.Hint
+		b.Instead = f.offerWithdrawal(store.SuspendedByFailure)
+	}
+
+	return b
+}
+
+const withdrawnHint = "the inventory no longer asks for that change, so resume ends the rollout"
 
 // findBadCommits returns the range of commits with a config that has made a node unhealthy, or "". To resume would only
 // repeat that.
@@ -110,33 +118,29 @@ func (f Facts) findBadCommits(n web.UpgradeNode) string {
 	return started.Commits
 }
 
-// revertCommand pulls first, because the commits may be a colleague's.
-func revertCommand(commits string) string {
-	return "git pull --rebase && git revert --no-edit --no-merges " + commits + " && git push"
+// revertCommits pulls first, because the commits may be a colleague's.
+func revertCommits(commits string) advice.Step {
+	return commitAndPush([]string{"git", "revert", "--no-edit", "--no-merges", commits})
 }
 
-// withdrawalHint offers a commit as the other way out, if one would end the suspension of a cause.
-func (f Facts) withdrawalHint(cause string) string {
+func commitAndPush(programs ...[]string) advice.Step {
+	return advice.RunPrograms(slices.Concat([][]string{{"git", "pull", "--rebase"}}, programs, [][]string{{"git", "push"}})...)
+}
+
+func (f Facts) resume() advice.Step { return advice.Resume.Of(f.Cluster).Run() }
+
+// offerWithdrawal offers a commit as the other way out, if one would end the suspension of a cause.
+func (f Facts) offerWithdrawal(cause string) []advice.Step {
 	if !slices.ContainsFunc(f.Suspensions, func(s web.Suspension) bool { return s.Cause == cause && s.Kind != "" }) {
-		return ""
+		return nil
 	}
 	if f.currentPass() != "" { // reverting the commit would delete secrets that nodes have already
-		return ""
+		return nil
 	}
 	if cause == store.SuspendedByFailure {
-		return "if the change itself is bad, revert or correct it in the inventory; once that is done, resume ends this rollout instead"
+		return []advice.Step{advice.ByHand("revert or correct it in the inventory; resume then ends this rollout").If("if the change itself is bad")}
 	}
-	return "to end it instead, revert the change in the inventory"
-}
-
-// AdviseWithdrawn replaces the advice on a rollout whose change the inventory no longer asks for.
-func AdviseWithdrawn(c *web.Condition, run string) {
-	for i, b := range c.Blockers {
-		isRollout := b.Code == web.BlockerRolloutFailed || b.Code == web.BlockerRolloutStopped
-		if isRollout && b.Run == run && b.Command == rollout.ResumeCommand(c.Cluster) {
-			c.Blockers[i].Hint = "the inventory no longer asks for that change, so resume ends the rollout"
-		}
-	}
+	return []advice.Step{advice.ByHand("revert the change in the inventory").If("to end it instead")}
 }
 
 func stoppedRollout(f Facts) []web.Blocker {
@@ -144,22 +148,32 @@ func stoppedRollout(f Facts) []web.Blocker {
 		return nil
 	}
 	b := web.Blocker{
-		Message: prefixed("the "+f.rolloutTitle()+" is unfinished", f.Rollout.Stopped), Run: f.Rollout.ID, Since: f.findJob(f.Rollout.ID).Finished,
-		Hint: f.withdrawalHint(store.SuspendedByStop), Command: f.continueCommand(),
+		Summary: "the " + f.rolloutTitle() + " is unfinished", Detail: f.Rollout.Stopped, Run: f.Rollout.ID, Since: f.findJob(f.Rollout.ID).Finished,
+		Step: f.continueRollout(), Instead: f.offerWithdrawal(store.SuspendedByStop),
 	}
 	if i := slices.IndexFunc(f.Suspensions, func(s web.Suspension) bool { return s.Cause == store.SuspendedByStop }); i >= 0 {
-		b.Message, b.Since = "the "+f.rolloutTitle()+" was stopped by "+cmp.Or(f.Suspensions[i].By, "an operator"), f.Suspensions[i].Since
+		b.Summary = "the " + f.rolloutTitle() + " was stopped by " + cmp.Or(f.Suspensions[i].By, "an operator")
+		b.Detail = ""
+		b.Since = f.Suspensions[i].Since
 	}
 	if f.CleanupError != "" {
-		b.Message = "the daemon cannot end the " + f.rolloutTitle() + " by itself"
-		b.Hint = f.CleanupError
+		b.Summary = "the daemon cannot end the " + f.rolloutTitle() + " by itself"
+		b.Detail = ""
+		b.Step.Text = f.CleanupError
+		b.Instead = nil
 		return []web.Blocker{b}
 	}
 	for _, n := range f.Rollout.Nodes {
-		if n.Fallback != "" { // the probes only report such a node once it has had the time to boot
+		// The probes only report such a node once it has had the time to boot.
+		if n.Fallback != "" && !f.isExplained(n.Node) && f.findHealth(n.Node).Status != lifecycle.Healthy {
 			fallback := record.Fallback{Cluster: f.Cluster, Node: n.Node, Version: n.Fallback}
-			b.Hint = joinHints("the upgrade of "+n.Node+" is installed, and not confirmed: "+fallback.Remedy(true), b.Hint)
+			b.Evidence = append(b.Evidence, "The upgrade of "+n.Node+" is installed, and not confirmed.")
+			b.Instead = append(b.Instead, fallback.Command().Run().If("if "+n.Node+" cannot boot its new Talos"))
 		}
+	}
+	if f.IsWithdrawn {
+		b.Step.Text = withdrawnHint
+		b.Instead = nil
 	}
 	return []web.Blocker{f.offerGivingUp(b)}
 }
@@ -187,9 +201,11 @@ func (f Facts) describeSuspension(s web.Suspension) web.Blocker {
 		}
 	}
 	if len(b.Nodes) > 0 {
-		b.Hint = wording.FoldNames(b.Nodes) + " could not boot the new Talos, so revert or correct talosVersion or the schematic in the inventory; a running daemon then ends this, and otherwise `" +
-			b.Command + "` does; to resume earlier lets a daemon install the same Talos again"
-		b.Command = ""
+		b.Evidence = []string{wording.FoldNames(b.Nodes) + " could not boot the new Talos. To resume lets a daemon install it again."}
+		b.Instead = []advice.Step{f.resume().If("after that, unless a daemon runs")}
+		b.Step = advice.ByHand("revert or correct talosVersion or the schematic in the inventory")
+	} else if s.Cause == store.SuspendedByFailure {
+		b.Instead = f.offerWithdrawal(s.Cause)
 	}
 	return b
 }
@@ -197,20 +213,23 @@ func (f Facts) describeSuspension(s web.Suspension) web.Blocker {
 // acceptingFlags are the flags with which an operator accepts what a finding refuses.
 var acceptingFlags = map[upgrade.Code]string{upgrade.CodeDowngrade: "--downgrade", upgrade.CodeSingleNode: "--single-node"}
 
-// rolloutCommand returns the command that carries out a rollout, with the flags that its findings ask for.
-func (f Facts) rolloutCommand(r web.Rollout) string {
+// startRollout returns the step that carries out a rollout, with the flags that its findings ask for.
+func (f Facts) startRollout(r web.Rollout) advice.Step {
 	hasBegun := len(f.Rollout.Nodes) > 0 && f.Rollout.Finished.IsZero()
 	if hasBegun && f.Rollout.Blocked != "" { // no second one may start beside it
-		return f.continueCommand()
+		return f.continueRollout()
 	}
 	kind := rollout.Of(r.Kind)
 	command := advice.Verb(kind.Command).Of(f.Cluster).WithValue("--node", r.Selection).With(strings.Fields(kind.FromInventory)...)
+	if r.RotationPass != "" {
+		command = f.Rotation.ContinueCommand(f.Cluster)
+	}
 	for _, o := range r.Findings {
-		if flag, accepts := acceptingFlags[upgrade.Code(o.Code)]; accepts {
+		if flag, accepts := acceptingFlags[upgrade.Code(o.Code)]; accepts && !slices.Contains(command.Flags, flag) {
 			command = command.With(flag)
 		}
 	}
-	return command.String()
+	return command.Run()
 }
 
 // blockedRollouts returns each obstacle once, although an unhealthy etcd is in the way of every kind of rollout.
@@ -222,8 +241,8 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 		// A flag only helps once the other obstacles are gone.
 		flagLength := func(o web.Obstacle) int { return len(acceptingFlags[upgrade.Code(o.Code)]) }
 		for _, o := range slices.SortedStableFunc(slices.Values(r.Findings), func(a, b web.Obstacle) int { return flagLength(a) - flagLength(b) }) {
-			isTold := slices.ContainsFunc(found, func(told web.Blocker) bool { return told.Reason == o.Code })
-			if !o.LeavesOut && o.Code != string(upgrade.CodeUnfinished) && !isTold {
+			isTold := slices.ContainsFunc(slices.Concat(found, missingImages(f)), func(told web.Blocker) bool { return told.Reason == o.Code })
+			if !o.LeavesOut && o.Code != string(upgrade.CodeUnfinished) && !isTold && !f.isSymptom(o.Code, o.Nodes...) {
 				found = append(found, f.describeObstacle(r, o))
 			}
 		}
@@ -237,45 +256,88 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 	return found
 }
 
+// describeObstacle only offers the command of the rollout at once if a flag of it accepts the obstacle.
 func (f Facts) describeObstacle(r web.Rollout, o web.Obstacle) web.Blocker {
-	effect := " is blocked: "
+	b := web.Blocker{Reason: o.Code, Nodes: o.Nodes, Summary: "the " + rollout.Of(r.Kind).Noun + " is blocked", Detail: o.Text}
 	if o.LeavesOut {
-		effect = " leaves out "
+		b.Summary = "the " + rollout.Of(r.Kind).Noun + " leaves out " + o.Text
+		b.Detail = ""
 	}
 
-	b := web.Blocker{Reason: o.Code, Nodes: o.Nodes, Message: "the " + rollout.Of(r.Kind).Noun + effect + o.Text, Hint: o.Hint, Command: f.rolloutCommand(r)}
+	b.Step = f.startRollout(r).After(cmp.Or(o.Hint, "remove that obstacle"))
+
 	switch upgrade.Code(o.Code) {
 	case upgrade.CodeHeld:
-		b.Hint = "wait until the machine may be changed again"
-		b.Command = advice.Release.Of(f.Cluster, o.Nodes...).String()
+		b.Cause = diagnosis.HoldBlocksJob
+		b.Step = diagnosis.ReleaseNodes(f.Cluster, o.Nodes)
 	case upgrade.CodeNeverReady:
-		b.Command = advice.Install.Of(f.Cluster).String()
+		b.Step = advice.Install.Of(f.Cluster).Run()
 	case upgrade.CodeConfigInvalid:
-		b.Command = "provision inventory validate"
+		b.Step = advice.Validate.Of(f.Cluster).Run().As(advice.StepInspect).Noting(o.Hint)
 	case upgrade.CodeConfigBreaking: // its hint has the command that accepts the change, which nobody should run unseen
-		b.Command = advice.ConfigDiff.Of(f.Cluster).String()
+		b.Step = advice.ConfigDiff.Of(f.Cluster).Run().As(advice.StepInspect).Noting(o.Hint)
 	case upgrade.CodeConfigUndone:
-		b.Command = rollout.ResumeCommand(f.Cluster)
+		b.Step = f.resume().Noting(o.Hint)
 	case upgrade.CodeConfigForbidden:
 		if o.Hint == verdict.RotatedSecretsHint.For(advice.Subject{Cluster: f.Cluster}) {
-			b.Command = advice.Rotate.Of(f.Cluster).With("--from-cluster").String()
+			b.Step = advice.Rotate.Of(f.Cluster).With("--from-cluster").Run().Noting(o.Hint)
 		}
 	case rollout.CodeImageNotFound:
-		if started := f.Record.Started; started != nil && started.Automatic && started.Commits != "" {
-			b.Command = revertCommand(started.Commits)
-		}
+		return f.describeMissingImage(b, r.Kind, r.Target)
 	case upgrade.CodeDowngrade:
-		b.Hint = "only an operator may downgrade these nodes; or commit the version that they run"
+		b.Step = f.startRollout(r).Noting("only an operator may downgrade these nodes")
+		b.Instead = []advice.Step{advice.ByHand("commit the version that they run").If("to keep it")}
+	case upgrade.CodeSingleNode:
+		b.Step = f.startRollout(r).Noting(o.Hint)
 	default:
 	}
 	return b
 }
 
+// lacksImage reports whether the last attempt at a rollout has found that the registry lacks an image of it.
+func (f Facts) lacksImage(r web.Rollout) bool {
+	started := f.Record.Started
+
+	return started != nil && started.LacksImage && r.Target != "" && f.findJob(started.Run).Target == r.Target
+}
+
+// missingImages come before the jobs, because installations need that image too.
+func missingImages(f Facts) (found []web.Blocker) {
+	for _, r := range f.rollouts() {
+		if f.lacksImage(r) {
+			past := f.findJob(f.Record.Started.Run)
+			b := web.Blocker{Reason: rollout.CodeImageNotFound, Detail: past.Error, Step: f.startRollout(r)}
+			found = append(found, f.describeMissingImage(b, r.Kind, r.Target))
+		}
+	}
+
+	return found
+}
+
+// describeMissingImage offers no retry first, because the registry has answered.
+func (f Facts) describeMissingImage(b web.Blocker, kind, target string) web.Blocker {
+	b.Cause = diagnosis.NoInstaller
+	b.Summary = "an image of the " + title(web.UpgradeInfo{Software: kind, Target: target}) + " does not exist"
+	if rollout.Of(kind).Version == rollout.TalosVersion && target != "" {
+		b.Summary = "Talos " + target + " has no installer"
+	}
+
+	b.Evidence = []string{`The registry has answered "not found". Images are pulled before a node is changed.`}
+	b.Instead = []advice.Step{b.Step.As(advice.StepRun).Noting("").If("if the image has been published since")}
+	b.Step = advice.ByHand("revert or correct the version or the schematic in the inventory")
+
+	if started := f.Record.Started; started != nil && started.Automatic && started.Commits != "" {
+		b.Step = revertCommits(started.Commits)
+	}
+
+	return b
+}
+
 // waitingRollout describes the rollout that the daemon has been asked for, and cannot start or continue.
 func waitingRollout(u web.UpgradeInfo) web.Rollout {
-	r := web.Rollout{Kind: u.Software, Findings: u.Obstacles}
+	r := web.Rollout{Kind: u.Software, Target: u.Target, Findings: u.Obstacles}
 	if len(r.Findings) == 0 {
-		r.Findings = []web.Obstacle{{Text: u.Blocked, Hint: "the daemon retries by itself"}}
+		r.Findings = []web.Obstacle{{Text: u.Blocked, Hint: "remove that obstacle; the daemon retries by itself"}}
 	}
 	if u.Request != nil {
 		r.Kind, _ = u.Request.Kind() // a request for two kinds is never stored
@@ -286,11 +348,11 @@ func waitingRollout(u web.UpgradeInfo) web.Rollout {
 
 func manualRollouts(f Facts) (found []web.Blocker) {
 	for _, r := range f.rollouts() {
-		b := web.Blocker{Reason: r.Kind, Nodes: backlog.ListProceeding(r), Command: f.rolloutCommand(r)}
-		if r.Automatic || len(b.Nodes) == 0 || f.Rollout.IsStopped() || f.Rollout.Waits != "" {
+		b := web.Blocker{Reason: r.Kind, Nodes: backlog.ListProceeding(r), Step: f.startRollout(r)}
+		if r.Automatic || len(b.Nodes) == 0 || f.Rollout.IsStopped() || f.Rollout.Waits != "" || f.lacksImage(r) {
 			continue
 		}
-		b.Message = wording.FoldNames(b.Nodes) + ": the " + title(web.UpgradeInfo{Software: r.Kind, Target: r.Target}) + " has not been started"
+		b.Summary = wording.FoldNames(b.Nodes) + ": the " + title(web.UpgradeInfo{Software: r.Kind, Target: r.Target}) + " has not been started"
 		found = append(found, b)
 	}
 	return found

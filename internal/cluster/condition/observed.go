@@ -3,16 +3,15 @@ package condition
 import (
 	"cmp"
 	"slices"
-	"strings"
 
-	"github.com/talos-provision/provision/internal/cluster/probe"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -30,7 +29,7 @@ func isRevertible(r web.Refusal) bool {
 
 func rejectedInventory(f Facts) []web.Blocker {
 	r := f.Inventory.Refused
-	if r == nil {
+	if r == nil || r.Reason == string(source.Unreachable) {
 		return nil
 	}
 	cause, fix := r.Error, "fix the cause"
@@ -38,61 +37,72 @@ func rejectedInventory(f Facts) []web.Blocker {
 		cause = prefixed(r.Findings[i].File, r.Findings[i].Message)
 		fix = cmp.Or(r.Findings[i].Hint, "fix the file")
 	}
-	b := web.Blocker{Reason: r.Reason, Message: "the latest inventory is not used: " + cause, Since: r.Time, Hint: fix, Command: "provision reload"}
+	b := web.Blocker{Reason: r.Reason, Summary: "the latest inventory is not used", Detail: cause, Since: r.Time}
+	b.Step = advice.Reload.Of(f.Cluster).Run().After(fix)
 	if inUse := f.Inventory.Commit; inUse != nil && r.Generation != "" && isRevertible(*r) {
 		from, to := inUse.Hash[:min(len(inUse.Hash), 12)], r.Generation[:min(len(r.Generation), 12)]
-		b.Message = "the commit " + to[:min(len(to), 8)] + " is not used: " + cause
-		b.Hint = fix + "; or revert all commits since the one in use"
-		b.Command = revertCommand(from + ".." + to)
+		b.Summary = "the commit " + to[:min(len(to), 8)] + " is not used"
+		b.Step = revertCommits(from + ".." + to)
+		b.Instead = []advice.Step{advice.ByHand(fix + "; push the correction").If("to keep the change")}
 	}
 	return []web.Blocker{b}
 }
 
-func needsPowerOn(h web.NodeHealth) bool {
-	isOff := h.Status == lifecycle.Down && strings.EqualFold(h.Power, "off")
-	return isOff && probe.MayPowerOn(h) && !h.Restoring && !h.Held
-}
-
-// findPoweredOff returns all nodes that need a power-on, so that one command brings a whole rack back.
-func (f Facts) findPoweredOff() (names []string) {
-	for _, n := range f.Nodes {
-		if needsPowerOn(n.Health) && !f.isChangedSinceProbe(n.Node) {
-			names = append(names, n.Node)
-		}
+// unreachableSource does not come first, because every command still works with the commit in use.
+func unreachableSource(f Facts) []web.Blocker {
+	r := f.Inventory.Refused
+	if r == nil || r.Reason != string(source.Unreachable) {
+		return nil
 	}
-	return names
+
+	step := advice.Reload.Of(f.Cluster).Run().After("check the git server, and the daemon's access to it")
+
+	return []web.Blocker{{Reason: r.Reason, Summary: "the daemon cannot fetch the inventory", Detail: r.Error, Since: r.Time, Step: step}}
 }
 
-// unhealthy returns the findings of the verdict by their code and their command.
+// unhealthy returns the findings of the verdict that no other cause explains, by their code and subject.
 func unhealthy(f Facts) (found []web.Blocker) {
-	for _, issue := range f.Health.Findings {
-		if issue.Status != web.ClusterUnhealthy || f.isChangedSinceProbe(issue.Node) {
-			continue
+	indexes := map[[2]string]int{}
+
+	for _, issue := range f.listUnexplained() {
+		b := web.Blocker{Reason: issue.Code, Summary: describeIssue(issue), Since: f.findHealth(issue.Node).Since}
+		b.Step = advice.Health.Of(f.Cluster).Run().After(cmp.Or(issue.Hint, "wait, or check the node"))
+
+		if issue.Code == string(verdict.EtcdAlarm) && issue.Subject == "NOSPACE" {
+			b.Step = advice.Defrag.Of(f.Cluster).Run()
 		}
-		b := web.Blocker{Reason: issue.Code, Message: describeIssue(issue), Hint: issue.Hint, Command: advice.Health.Of(f.Cluster).String()}
-		var h web.NodeHealth
-		if i := slices.IndexFunc(f.Nodes, func(n web.NodeStatus) bool { return n.Node == issue.Node }); i >= 0 {
-			h = f.Nodes[i].Health
+
+		if issue.Code == string(verdict.NotRunning) && issue.Subject == verdict.SubjectEtcd {
+			b.Instead = diagnosis.OfferReinstall(f.machineFacts, issue.Node)
 		}
-		switch b.Since = h.Since; {
-		case h.Held: // somebody is working on it, and the cluster's own findings say whether that hurts
-			continue
-		case needsPowerOn(h):
-			b.Command = advice.PowerOn.Of(f.Cluster, f.findPoweredOff()...).String()
-		case f.recoveryCommand(issue.Node) != "":
-			b.Command = f.recoveryCommand(issue.Node)
-		case issue.Code == string(verdict.EtcdAlarm) && issue.Subject == "NOSPACE":
-			b.Command = advice.Defrag.Of(f.Cluster).String()
-		}
-		i := slices.IndexFunc(found, func(o web.Blocker) bool { return o.Reason == b.Reason && o.Command == b.Command })
-		if i < 0 {
-			i, found = len(found), append(found, b)
+
+		kind := [2]string{issue.Code, issue.Subject}
+		i, isKnown := indexes[kind]
+		if !isKnown {
+			i = len(found)
+			indexes[kind] = i
+			found = append(found, b)
 		}
 		if issue.Node != "" && !slices.Contains(found[i].Nodes, issue.Node) {
 			found[i].Nodes = append(found[i].Nodes, issue.Node)
 		}
 	}
+
 	return found
+}
+
+// unhealthyBesideJobs puts the findings before the open jobs, unless one of those may be their cause.
+func unhealthyBesideJobs(f Facts) []web.Blocker {
+	isStopped := f.Rollout.IsStopped() || len(f.failedNodes()) > 0
+	changesConfig := isStopped && rollout.Of(f.Rollout.Software).Configures
+	changesMembers := slices.ContainsFunc(f.Record.Open, func(j record.OpenJob) bool { return !j.IsRollout() && !f.canWait(j) })
+	isInTurn := slices.ContainsFunc(f.listUnexplained(), func(issue web.HealthIssue) bool { return isStopped && f.isInTurn(issue.Node) })
+
+	if changesConfig || changesMembers || isInTurn {
+		return nil
+	}
+
+	return unhealthy(f)
 }
 
 // isChangedSinceProbe is true for a node whose repair has just begun. The next probe will allow for that job.
@@ -105,7 +115,7 @@ func (f Facts) isChangedSinceProbe(node string) bool {
 
 // cordons believes Kubernetes, and the record of a node only until the next probe. A running job ends its own cordons.
 func cordons(f Facts) []web.Blocker {
-	b := web.Blocker{Command: rollout.ResumeCommand(f.Cluster)}
+	b := web.Blocker{Step: f.resume()}
 	for _, issue := range f.Health.Findings {
 		if issue.Code == string(verdict.Cordoned) && f.Health.Checked.After(f.lastChange()) {
 			b.Nodes = append(b.Nodes, issue.Node)
@@ -122,12 +132,11 @@ func cordons(f Facts) []web.Blocker {
 	}
 	slices.Sort(b.Nodes)
 	b.Nodes = slices.Compact(b.Nodes)
-	if b.Message = wording.FoldNames(b.Nodes) + ": cordoned by provision"; !f.Rollout.IsStopped() {
-		b.Hint = "a node is only uncordoned when it is healthy and not on hold"
+	if b.Summary = wording.FoldNames(b.Nodes) + ": cordoned by provision"; !f.Rollout.IsStopped() {
+		b.Step.Text = "a node is only uncordoned when it is healthy and not on hold"
 	}
 	if b.Run != "" && f.leftRevertedConfig() {
-		b.Hint = "it still runs the config that was reverted, and needs the current one"
-		b.Command = advice.ConfigApply.Of(f.Cluster).String()
+		b.Step = advice.ConfigApply.Of(f.Cluster).Run().Noting("it still runs the config that was reverted, and needs the current one")
 	}
 	return []web.Blocker{b}
 }
@@ -141,12 +150,20 @@ func (f Facts) leftRevertedConfig() bool {
 }
 
 func failingBackup(f Facts) []web.Blocker {
-	b := web.Blocker{Hint: f.Backup.Remedy, Command: cmp.Or(f.Backup.Command, advice.BackupTake.Of(f.Cluster).String())}
+	b := web.Blocker{Step: advice.BackupTake.Of(f.Cluster).Run()}
+	if f.Backup.Command != "" {
+		b.Step = advice.RunLine(f.Backup.Command)
+	}
+	b.Step.Text = f.Backup.Remedy
+
 	switch s := f.Backup; {
 	case s.Error != "":
-		b.Message, b.Since = "the scheduled etcd snapshot is failing: "+s.Error, s.FailingSince
+		b.Summary = "the scheduled etcd snapshot is failing"
+		b.Detail = s.Error
+		b.Since = s.FailingSince
 	case s.Overdue:
-		b.Message, b.Since = "the latest etcd snapshot is more than two intervals old", s.Newest
+		b.Summary = "the latest etcd snapshot is more than two intervals old"
+		b.Since = s.Newest
 	default:
 		return nil
 	}
@@ -155,10 +172,12 @@ func failingBackup(f Facts) []web.Blocker {
 
 func unmanagedMembers(f Facts) (found []web.Blocker) {
 	for _, m := range f.Comparison.Unmanaged {
-		b := web.Blocker{Reason: m.Role, Nodes: []string{m.Name}, Message: m.Text(), Hint: "restore its file, or remove it", Command: m.Command}
+		b := web.Blocker{Reason: m.Role, Nodes: []string{m.Name}, Summary: m.Text(), Step: advice.RunLine(m.Command)}
+		b.Instead = []advice.Step{advice.ByHand("restore its file").If("to keep it")}
+
 		if m.PowerOn != "" {
-			b.Hint = "if it will not come back, run `" + m.Command + "`"
-			b.Command = m.PowerOn
+			b.Instead = []advice.Step{b.Step.If("if it will not come back")}
+			b.Step = advice.RunLine(m.PowerOn)
 		}
 
 		if f.isCompared() {
@@ -173,5 +192,11 @@ func outdatedSettings(f Facts) []web.Blocker {
 	if drift == nil {
 		return nil
 	}
-	return []web.Blocker{{Message: drift.Text(), Since: drift.Since, Hint: drift.Remedy, Command: drift.Command}}
+
+	step := advice.RunLine(drift.Command).Noting(drift.Remedy)
+	if drift.Command == "" {
+		step = advice.ByHand(drift.Remedy)
+	}
+
+	return []web.Blocker{{Summary: drift.Text(), Since: drift.Since, Step: step}}
 }

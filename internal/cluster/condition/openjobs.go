@@ -1,8 +1,9 @@
 package condition
 
 import (
-	"strings"
+	"slices"
 
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/advice"
@@ -14,14 +15,14 @@ import (
 
 // This file has the blockers of the open jobs that no process works on (I29).
 
-// findUrgent returns a finder for the open jobs of a kind that `resume` continues next.
+// findUrgent returns a finder for the open jobs of a kind that a plain `resume` would continue.
 func findUrgent(kind string) func(Facts) []web.Blocker {
 	return func(f Facts) []web.Blocker {
 		return f.describeOpenJobs(func(j record.OpenJob) bool { return j.Kind == kind && !f.canWait(j) })
 	}
 }
 
-// findWaiting is findUrgent for the others, which must not hide the next command for a cluster that is ill.
+// findWaiting returns a finder for the open jobs of a kind that the cluster runs without. They come after its health.
 func findWaiting(kind string) func(Facts) []web.Blocker {
 	return func(f Facts) []web.Blocker {
 		return f.describeOpenJobs(func(j record.OpenJob) bool { return j.Kind == kind && f.canWait(j) })
@@ -32,6 +33,34 @@ func findWaiting(kind string) func(Facts) []web.Blocker {
 func (f Facts) canWait(j record.OpenJob) bool {
 	addsNodes := j.Kind == record.KindInstall && len(j.Targets) == 0
 	return j.Overtaken || addsNodes && f.findJob(j.Run).Outcome == store.PastFailed
+}
+
+// controlPlaneInstallations come before a stopped rollout, which an etcd without that member cannot spare a node for.
+func controlPlaneInstallations(f Facts) []web.Blocker {
+	return slices.DeleteFunc(findUrgent(record.KindInstall)(f), func(b web.Blocker) bool {
+		return !slices.ContainsFunc(b.Nodes, f.isMissingControlPlane)
+	})
+}
+
+// abandonedRemovals returns the members that a removal still holds, although its job was given up.
+func abandonedRemovals(f Facts) (found []web.Blocker) {
+	for _, hold := range f.Holds {
+		if !hold.Removed || !f.findHealth(hold.Node).Member || f.isBusy() || f.isInOpenJob(hold.Node) {
+			continue
+		}
+
+		command := advice.Remove.Of(f.Cluster, hold.Node)
+		if hold.ToMaintenance {
+			command = command.With("--to-maintenance")
+		}
+
+		found = append(found, web.Blocker{
+			Reason: record.KindRemoval, Nodes: []string{hold.Node}, Since: hold.Since, Summary: "the removal of " + hold.Node + " was given up",
+			Step: command.Run(), Instead: []advice.Step{diagnosis.ReleaseNodes(f.Cluster, []string{hold.Node}).Noting("").If("to keep it")},
+		})
+	}
+
+	return found
 }
 
 // unbegunRollouts leaves out the one that has reached a node, whose records say more.
@@ -54,31 +83,29 @@ func (f Facts) describeOpenJobs(selects func(record.OpenJob) bool) (found []web.
 // describeOpenJob has the kind of the job as its reason.
 func (f Facts) describeOpenJob(j record.OpenJob) web.Blocker {
 	past := f.findJob(j.Run)
-	b := web.Blocker{Reason: j.Kind, Run: j.Run, Since: past.Finished, Command: rollout.ResumeCommand(f.Cluster)}
+	name := rollout.NameJob(j.Kind, j.Run, j.Nodes)
+	b := web.Blocker{Reason: j.Kind, Run: j.Run, Since: past.Finished, Summary: name + " is unfinished", Detail: past.Error, Step: f.resume()}
 	b.Nodes, _ = inventory.ParseHostlist(j.Nodes) // a rollout names none
-	b.Message = prefixed(rollout.NameJob(j.Kind, j.Run, j.Nodes)+" is unfinished", past.Error)
+	order := advice.RunLine(j.Command)
 	swapped := listSwapped(j)
 	switch {
 	case len(swapped) > 0 && len(swapped) == len(b.Nodes):
-		names := wording.FoldNames(swapped)
-		b.Message = rollout.NameJob(j.Kind, j.Run, j.Nodes) + " is unfinished: the hardware has changed since it was confirmed, so it has wiped nothing there"
-		b.Command = advice.Install.Of(f.Cluster, swapped...).With("--reinstall", names).String()
+		b.Detail = "the hardware has changed since it was confirmed, so it has wiped nothing there"
+		b.Step = advice.Install.Of(f.Cluster, swapped...).With("--reinstall", wording.FoldNames(swapped)).Run()
 	case j.Request == nil && j.Kind == record.KindRemoval:
-		b.Hint = "run `" + j.Command + "` with the flags of the first attempt, such as --dead"
-		b.Command = j.Command
+		b.Step = order.Noting("add the flags of the first attempt, such as --dead")
 	case j.Kind == record.KindRestore:
-		b.Hint = "add --identity FILE, unless the key of sops decrypts the snapshot"
-		b.Command = j.Command
+		b.Step = order.Noting(identityHint)
 	case j.Kind == record.KindWipe && f.Rollout.ID == j.Run && f.Rollout.Finished.IsZero():
-		b.Hint = "resume only finishes its reboot; after that, run `" + j.Command + "`"
+		b.Step.Text = "resume only finishes its reboot; after that, run `" + j.Command + "`"
 		return b
 	case j.Overtaken:
-		b.Hint = "another job or a suspension has come since, so only `" + j.Command + "` continues it"
-		b.Command = j.Command
-	case past.Failed+past.Held > 0:
-		b.Hint = "first fix what " + advice.Status.Of(f.Cluster).Inline() + " shows for these nodes; resume continues `" + j.Command + "`"
+		b.Step = order.Noting("another job or a suspension has come since, so resume does not continue it")
 	default:
-		b.Hint = "resume continues `" + j.Command + "`"
+		b.Step.Text = "resume continues `" + j.Command + "`"
+	}
+	if j.Kind == record.KindInstall && len(swapped) == 0 {
+		b = f.explainFailure(b)
 	}
 	return f.offerGivingUp(b)
 }
@@ -94,17 +121,13 @@ func listSwapped(j record.OpenJob) (names []string) {
 	return names
 }
 
-// offerGivingUp ends the hint of a job's blocker. For the pass of a rotation, unfinishedRotation has the offer.
+// offerGivingUp adds the last alternative of a job. For the pass of a rotation, unfinishedRotation has the offer.
 func (f Facts) offerGivingUp(b web.Blocker) web.Blocker {
 	if b.Run == f.Rollout.ID && f.currentPass() != "" {
 		return b
 	}
-	b.Hint = joinHints(b.Hint, "to give it up, run `"+rollout.GiveUpCommand(f.Cluster, b.Run)+"`")
+	b.Instead = append(b.Instead, advice.Resume.Of(f.Cluster).With("--abandon", b.Run).Run().If("to give it up"))
 	return b
-}
-
-func joinHints(first, second string) string {
-	return strings.Trim(first+"; "+second, "; ")
 }
 
 // findJob returns the zero value for a job that the history lacks.

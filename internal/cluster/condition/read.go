@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -21,6 +24,8 @@ type Source interface {
 	Upgrades(ctx context.Context) ([]web.UpgradeInfo, error)
 	Jobs(ctx context.Context, cluster string) ([]web.Job, error)
 	Suspensions(ctx context.Context) ([]web.Suspension, error)
+	Nodes(ctx context.Context, cluster string) ([]store.Node, error)
+	Holds(ctx context.Context) ([]store.Hold, error)
 	Comparisons(ctx context.Context) ([]web.Comparison, error)
 	BackupStatuses(ctx context.Context) ([]web.BackupStatus, error)
 	PendingRestores(ctx context.Context) (web.PendingRestores, error)
@@ -32,6 +37,11 @@ type Stored struct {
 	Records       map[string]record.Cluster
 	Backlogs      map[string]backlog.Cluster
 	CleanupErrors map[string]string
+	Recoveries    map[string]time.Time
+	// Withdrawn are the IDs of the rollouts for Facts.IsWithdrawn.
+	Withdrawn   []string
+	IsOfCommand bool
+	Unprobed    bool
 }
 
 // Read returns the conditions of some clusters. Without any names, it returns those that have a rollout, a suspension, a restore, a rotation
@@ -46,7 +56,10 @@ func Read(ctx context.Context, src Source, stored Stored, clusters []string, now
 	restores, errRestores := src.PendingRestores(ctx)
 	rotations, errRotations := src.UnfinishedRotations(ctx)
 	verdicts, errVerdicts := src.ClusterHealths(ctx, "")
-	err = errors.Join(err, errJobs, errSuspended, errComparisons, errBackups, errRestores, errRotations, errVerdicts)
+	holds, errHolds := src.Holds(ctx)
+	readNodes := sync.OnceValues(func() ([]web.NodeStatus, error) { return src.Statuses(ctx, theOnlyOne(clusters)) })
+	readRecords := sync.OnceValues(func() ([]store.Node, error) { return src.Nodes(ctx, theOnlyOne(clusters)) })
+	err = errors.Join(err, errHolds, errJobs, errSuspended, errComparisons, errBackups, errRestores, errRotations, errVerdicts)
 	if len(clusters) == 0 {
 		clusters = namedIn(upgrades, suspended, restores, rotations, stored.Records)
 	}
@@ -62,10 +75,19 @@ func Read(ctx context.Context, src Source, stored Stored, clusters []string, now
 			Backup:      first(backups, func(b web.BackupStatus) bool { return b.Cluster == name }),
 			Health:      first(verdicts, func(h web.ClusterHealth) bool { return h.Cluster == name }),
 		}
-		if f.Health.Status == web.ClusterUnhealthy {
-			var errNodes error
-			f.Nodes, errNodes = src.Statuses(ctx, name)
-			err = errors.Join(err, errNodes)
+		f.Holds = slices.DeleteFunc(slices.Clone(holds), func(h store.Hold) bool { return h.Cluster != name })
+		f.IsWithdrawn = slices.Contains(stored.Withdrawn, f.Rollout.ID)
+		f.Recovered = stored.Recoveries[name]
+		f.IsOfCommand = stored.IsOfCommand
+		f.Unprobed = stored.Unprobed
+		if f.needsNodes() {
+			nodes, errNodes := readNodes()
+			f.Nodes = slices.DeleteFunc(slices.Clone(nodes), func(n web.NodeStatus) bool { return n.Cluster != name })
+			records, errRecords := readRecords()
+			f.Failures = slices.DeleteFunc(slices.Clone(records), func(n store.Node) bool {
+				return n.Cluster != name || !lifecycle.State(n.State).GivenUp()
+			})
+			err = errors.Join(err, errNodes, errRecords)
 		}
 		all = append(all, Of(f))
 	}
@@ -73,6 +95,22 @@ func Read(ctx context.Context, src Source, stored Stored, clusters []string, now
 		return nil, fmt.Errorf("read the conditions of the clusters: %w", err)
 	}
 	return all, nil
+}
+
+// needsNodes is false for most clusters of a large fleet, whose nodes would take long to list.
+func (f Facts) needsNodes() bool {
+	isQuiet := len(f.Holds) == 0 && len(f.Backlog.Nodes) == 0 && len(f.Record.Open) == 0 && !f.Rollout.IsStopped()
+
+	return f.Health.Status != web.ClusterHealthy || !isQuiet
+}
+
+// theOnlyOne returns "", which stands for all clusters, unless there is exactly one.
+func theOnlyOne(clusters []string) string {
+	if len(clusters) != 1 {
+		return ""
+	}
+
+	return clusters[0]
 }
 
 func namedIn(upgrades []web.UpgradeInfo, suspended []web.Suspension, restores web.PendingRestores, rotations map[string]*record.Rotation, records map[string]record.Cluster) []string {

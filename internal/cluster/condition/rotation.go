@@ -13,34 +13,34 @@ func unfinishedRotation(f Facts) []web.Blocker {
 	if f.Rotation == nil || f.isBusy() {
 		return nil
 	}
-	b := web.Blocker{Reason: f.Rotation.Pass, Message: verdict.DescribeRotation(f.Rotation.Pass), Since: f.lastChange(), Command: f.rotateCommand()}
+	b := web.Blocker{Reason: f.Rotation.Pass, Summary: verdict.DescribeRotation(f.Rotation.Pass), Since: f.lastChange(), Step: f.continueRotation()}
 	pass := rotation.Pass(f.Rotation.Pass)
 	switch {
 	case f.Rotation.Done && pass == rotation.Drop:
-		b.Message = "a rotation of its secrets has finished its last pass, but the secrets bundle still has the old secrets"
+		b.Summary = "a rotation of its secrets has finished its last pass, but the secrets bundle still has the old secrets"
 	case f.Rotation.Done:
-		b.Message = "a rotation of its secrets has finished " + pass.Describe() + ", and waits for the next"
+		b.Summary = "a rotation of its secrets has finished " + pass.Describe() + ", and waits for the next"
 	}
 	if f.Inventory.Commit != nil {
-		b.Hint = "if the command is waiting or has finished, commit and push the secrets bundle; otherwise run it in an up-to-date clone, with the key of that bundle"
+		b.Step.Text = "if the command is waiting or has finished, commit and push the secrets bundle; otherwise run it in an up-to-date clone, with the key of that bundle"
 	}
-	b.Hint = joinHints(b.Hint, f.offerRevert())
+	b.Instead = f.offerRevert()
 	return []web.Blocker{b}
 }
 
-// offerRevert says how to give up a rotation, or returns "" in its last pass, when nodes may have dropped the old secrets.
+// offerRevert says how to give up a rotation, or returns nil in its last pass, when nodes may have dropped the old secrets.
 // The bundle enters that pass before the state does.
-func (f Facts) offerRevert() string {
+func (f Facts) offerRevert() []advice.Step {
 	pass := rotation.Pass(f.Rotation.Pass)
 	mayHaveMovedOn := pass == rotation.Use && f.Rotation.Done
 	if pass == rotation.Drop || mayHaveMovedOn {
-		return ""
+		return nil
 	}
-	return "to take the rotation back, run " + advice.Rotate.Of(f.Cluster).With("--revert").Inline()
+	return []advice.Step{f.Rotation.ContinueCommand(f.Cluster).With("--revert").Run().If("to take the rotation back")}
 }
 
-func (f Facts) rotateCommand() string {
-	return f.Rotation.ContinueCommand(f.Cluster).String()
+func (f Facts) continueRotation() advice.Step {
+	return f.Rotation.ContinueCommand(f.Cluster).Run()
 }
 
 // currentPass returns the pass of a rotation that the newest rollout carries out, or "".
@@ -51,12 +51,12 @@ func (f Facts) currentPass() string {
 	return ""
 }
 
-// continueCommand returns what continues the newest rollout. That of a rotation also goes on to the following passes.
-func (f Facts) continueCommand() string {
+// continueRollout returns what continues the newest rollout. That of a rotation also goes on to the following passes.
+func (f Facts) continueRollout() advice.Step {
 	if f.currentPass() != "" {
-		return f.rotateCommand()
+		return f.continueRotation()
 	}
-	return rollout.ResumeCommand(f.Cluster)
+	return f.resume()
 }
 
 // rolloutTitle is the title of the newest rollout, with its pass.

@@ -4,9 +4,11 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/cluster/backlog"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -70,29 +72,34 @@ func (f Facts) isInOpenJob(node string) bool {
 }
 
 func (f Facts) describeUninstalled(work web.NodeWork, nodes []string) web.Blocker {
-	b := web.Blocker{Reason: work.Kind, Nodes: nodes, Command: advice.Install.Of(f.Cluster, nodes...).String()}
+	b := web.Blocker{Reason: work.Kind, Nodes: nodes, Step: advice.Install.Of(f.Cluster, nodes...).Run()}
 	cause := "not installed"
 
 	switch work.Reason {
 	case backlog.ReasonRemoved:
 		cause = "removed from the cluster, but still in the inventory with install: true"
-		b.Command = f.formatFileDeletion(nodes)
+		b.Cause = diagnosis.FileLeft
+		b.Step = f.deleteFiles(nodes)
+		b.Instead = []advice.Step{diagnosis.ReleaseNodes(f.Cluster, nodes).Noting("").If("only if it is to be installed again")}
 	case backlog.ReasonHeld:
 		cause = "on hold, and not installed"
-		b.Command = advice.Release.Of(f.Cluster, nodes...).String()
+		b.Step = diagnosis.ReleaseNodes(f.Cluster, nodes)
 	case backlog.ReasonIncomplete:
 		cause = "not installed, because the inventory lacks a role, an address or an install disk"
-		b.Command = advice.ClusterInit.Of(f.Cluster).String()
+		b.Step = advice.ClusterInit.Of(f.Cluster).Run()
 	case backlog.ReasonNoCommit:
 		cause = "not installed, and the daemon only installs a node once, after the commit that adds it"
 	}
 
-	b.Message = wording.FoldNames(nodes) + ": " + cause
+	b.Summary = wording.FoldNames(nodes) + ": " + cause
+	if b.Step.Runs(advice.Install) {
+		b = f.explainFailure(b)
+	}
 
 	return b
 }
 
-func (f Facts) formatFileDeletion(nodes []string) string {
+func (f Facts) deleteFiles(nodes []string) advice.Step {
 	var files []string
 	for _, n := range f.Backlog.Nodes {
 		if slices.Contains(nodes, n.Name) {
@@ -101,13 +108,25 @@ func (f Facts) formatFileDeletion(nodes []string) string {
 	}
 
 	if f.Inventory.Commit == nil {
-		return wording.Command(append([]string{"rm"}, files...)...)
+		return advice.RunPrograms(append([]string{"rm"}, files...))
 	}
 
-	deletion := wording.Command(append([]string{"git", "rm"}, files...)...)
-	commit := wording.Command("git", "commit", "-m", "Remove "+wording.FoldNames(nodes))
+	return commitAndPush(append([]string{"git", "rm"}, files...), []string{"git", "commit", "-m", "Remove " + wording.FoldNames(nodes)})
+}
 
-	return "git pull --rebase && " + deletion + " && " + commit + " && git push"
+// missingControlPlanes puts their installation before a rollout, which an etcd without them cannot spare a member for.
+func missingControlPlanes(f Facts) []web.Blocker {
+	if !f.Rollout.IsStopped() && len(f.rollouts()) == 0 {
+		return nil
+	}
+
+	return slices.DeleteFunc(uninstalledNodes(f), func(b web.Blocker) bool { return !slices.ContainsFunc(b.Nodes, f.isMissingControlPlane) })
+}
+
+func (f Facts) isMissingControlPlane(node string) bool {
+	h := f.findHealth(node)
+
+	return h.Machine.ControlPlane && h.Status != lifecycle.Healthy
 }
 
 // leftOutNodes returns a blocker for each finding that keeps some nodes out of a rollout, once no other node is left to it.
@@ -125,7 +144,7 @@ func leftOutNodes(f Facts) (found []web.Blocker) {
 			differs := slices.ContainsFunc(r.Nodes, func(n web.RolloutNode) bool { return slices.Contains(o.Nodes, n.Node) })
 			isTold := slices.ContainsFunc(found, func(b web.Blocker) bool { return b.Reason == o.Code })
 
-			if o.LeavesOut && differs && !isTold {
+			if o.LeavesOut && differs && !isTold && !f.isSymptom(o.Code, o.Nodes...) {
 				found = append(found, f.describeObstacle(r, o))
 			}
 		}

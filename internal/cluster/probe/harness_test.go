@@ -35,7 +35,7 @@ type site struct {
 	clusters []web.ClusterHealth
 	alarms   []talos.Alarm
 	events   []string // "node health", since the last call of expect
-	working  map[string]bool
+	working  map[string]Work
 
 	mu                    sync.Mutex
 	answers               map[string]talos.Vitals // by address; any other is silent
@@ -96,7 +96,7 @@ func (s *site) change(i int, change func(*talos.Vitals)) {
 // restart replaces the prober, and keeps only the state.
 func (s *site) restart() {
 	s.prober = &Prober{
-		Store: s.state, Working: func([]store.Node) (map[string]bool, error) { return s.working, nil },
+		Store: s.state, Working: func([]store.Node) (map[string]Work, error) { return s.working, nil },
 		Publish: func(health map[string]web.NodeHealth, clusters []web.ClusterHealth) {
 			s.health, s.clusters = health, clusters
 		},
@@ -117,13 +117,13 @@ func (s *site) open(inventory.Node, time.Duration) (Talos, error) {
 
 func (*site) Redact(_ context.Context, _, message string) (string, error) { return message, nil }
 
-func (s *site) powerState(context.Context, inventory.Node) (bmc.PowerState, error) {
+func (s *site) powerState(context.Context, inventory.Node) (bmc.Identity, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.logins++; s.bmcErr != nil {
-		return "", s.bmcErr
+		return bmc.Identity{}, s.bmcErr
 	}
-	return s.power, nil
+	return bmc.Identity{PowerState: s.power}, nil
 }
 
 func (s *site) Vitals(ctx context.Context, host string, _ func(identity.Facts) bool) talos.Vitals {

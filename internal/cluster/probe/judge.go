@@ -44,18 +44,18 @@ const (
 	reasonJob          = "Job"
 )
 
-// reasons has the health, the summary and the remedy of each reason.
+// reasons has the health, the summary and the remedy of each reason. The diagnosis has the remedies of the nodes that are down.
 var reasons = map[string]struct {
 	status  lifecycle.Health
 	summary string
 	hint    advice.Hint
 }{
 	"":                 {lifecycle.Healthy, "", nil},
-	reasonPoweredOff:   {lifecycle.Down, "powered off", advice.Format("power it on, or silence it with %s", advice.Hold.OnNode("--reason", "repair"))},
-	reasonNoAnswer:     {lifecycle.Down, "Talos does not respond", advice.Format("check its console and its network, or silence it with %s", advice.Hold.OnNode("--reason", "repair"))},
-	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", advice.Format("it has lost its machine config: reinstall it, or remove it with %s", advice.Remove.OnNode())},
-	reasonWrongMachine: {lifecycle.Down, "another machine responds at its address", advice.Text("check its ip and its identity in the inventory")},
-	reasonStaleEtcd:    {lifecycle.Down, "it has stale etcd data", nil}, // its remedy names the node
+	reasonPoweredOff:   {lifecycle.Down, "powered off", nil},
+	reasonNoAnswer:     {lifecycle.Down, "Talos does not respond", nil},
+	reasonMaintenance:  {lifecycle.Down, "it is in maintenance mode", nil},
+	reasonWrongMachine: {lifecycle.Down, "another machine responds at its address", nil},
+	reasonStaleEtcd:    {lifecycle.Down, "it has stale etcd data", nil},
 	reasonStage:        {lifecycle.Degraded, "Talos is not running and ready", advice.Format("check %s", advice.Talosctl("dashboard"))},
 	reasonEtcd:         {lifecycle.Degraded, "its etcd member is unhealthy", advice.Format("check %s and %s", advice.Talosctl("etcd", "status"), advice.Talosctl("logs", "etcd"))},
 	reasonAPIServer:    {lifecycle.Degraded, "its kube-apiserver is not ready", advice.Format("check %s", advice.Talosctl("get", "staticpodstatus"))},
@@ -66,7 +66,7 @@ var reasons = map[string]struct {
 	reasonNetworkPod:   {lifecycle.Degraded, "its CNI, kube-proxy or DNS pod fails", nil},
 	reasonDiagnostic:   {lifecycle.Degraded, "a check of Talos fails", nil},
 	reasonRetrying:     {lifecycle.HealthUnknown, "a controller of Talos has not retried yet", nil},
-	reasonTalosSilent:  {lifecycle.Degraded, "Talos does not respond, but its Node is Ready", advice.Text("check the route and the firewall from this host to its port 50000")},
+	reasonTalosSilent:  {lifecycle.Degraded, "Talos does not respond, but its Node is Ready", nil},
 	reasonCredentials:  {lifecycle.HealthUnknown, "the daemon has no working credentials for it", advice.Text("give the daemon the cluster's talosconfig or secretsBundle, and run `provision reload`")},
 	reasonNoNetwork:    {lifecycle.HealthUnknown, "no node of the site responds", advice.Text("check this host's network, and then the site's power")},
 	reasonAPIDown:      {lifecycle.HealthUnknown, "Talos responds, but the Kubernetes API is down", advice.Text("check the control planes")},
@@ -78,7 +78,7 @@ var reasons = map[string]struct {
 	reasonJob:          {lifecycle.Progressing, "a job is in progress", nil},
 }
 
-// healthFor returns the health for a reason. The message is the summary, and the detail after a colon. completeHint adds the remedy.
+// healthFor returns the health for a reason. The message is the summary, and the detail after a colon.
 func healthFor(reason, detail string) web.NodeHealth {
 	v := reasons[reason]
 	return web.NodeHealth{Status: v.status, Reason: reason, Message: strings.TrimSuffix(v.summary+": "+detail, ": "), Detail: detail}
@@ -92,18 +92,13 @@ func Working(h web.NodeHealth) web.NodeHealth {
 	return h
 }
 
-// MayPowerOn reports whether a power-on is the remedy for a node that is off.
-func MayPowerOn(h web.NodeHealth) bool { return h.Reason != reasonStaleEtcd }
-
-func isLost(h web.NodeHealth) bool {
-	return h.Reason == reasonNoAnswer || h.Reason == reasonMaintenance
+// IsOffSince reports whether the BMC has reported a node as off after a time, such as that of the last step of its job.
+func IsOffSince(h web.NodeHealth, t time.Time) bool {
+	return h.Reason == reasonPoweredOff && h.PowerSeen.After(t)
 }
 
-// MayNetBoot reports whether a node runs no config, although it is powered on.
-func MayNetBoot(h web.NodeHealth) bool {
-	isOn := h.Power == string(bmc.On) || h.Reason == reasonMaintenance
-	return isLost(h) && isOn && !h.Held
-}
+// IsNeverSeen reports whether a node is silent, and nothing says whether it is installed.
+func IsNeverSeen(h web.NodeHealth) bool { return h.Reason == reasonNeverSeen && h.Detail == "" }
 
 // Summary returns what all nodes with a reason have in common, or "".
 func Summary(reason string) string { return reasons[reason].summary }
@@ -116,7 +111,7 @@ func (n *node) member() bool {
 	if n.leftInMaintenance() {
 		return n.answered.After(n.record.Since)
 	}
-	return n.known.Installed() != "" || !n.answered.IsZero() || n.object() != nil
+	return n.known.Installed() != "" || !n.answered.IsZero() || n.object() != nil || n.presumed
 }
 
 // leftInMaintenance reports whether a run has seen the machine without a config, and has given it none.
@@ -126,6 +121,11 @@ func (n *node) leftInMaintenance() bool {
 
 // judge concludes the health of each node from the answers of this sweep.
 func (p *Prober) judge() map[string]web.NodeHealth {
+	for _, n := range p.nodes {
+		if power := p.power.of(n.ID()); power.state == bmc.Off && power.at.After(n.record.Since) { // no job waits that out
+			n.working = false
+		}
+	}
 	results, blind := make(map[string]web.NodeHealth, len(p.nodes)), p.blind()
 	for _, c := range p.clusters {
 		findings := c.judge()
@@ -133,6 +133,9 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 		disturbed := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.controlPlane && n.working })
 		for _, n := range c.nodes {
 			power := p.power.of(n.ID())
+			if !n.silent() || n.known.Hold == nil {
+				n.behindBMC = power.facts
+			}
 			h := healthOf(findings[n.Name])
 			if !n.answers() {
 				h = n.healthWithoutAnswer(findings[n.Name], power, blind)
@@ -148,17 +151,16 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 				h = healthFor(n.whyNoMember(h.Reason))
 			case n.known.Stale != nil:
 				h = healthFor(reasonStaleEtcd, "")
-				h.Hint = n.known.Stale.Remedy(n.Cluster, n.Name)
 			case disturbed && expected:
 				h = healthFor(reasonJob, "during work on a control plane, "+h.Message)
 			}
 			if h.Status != lifecycle.Degraded || n.health.Status != lifecycle.Degraded {
 				n.degraded = n.probed
 			}
-			h.Hint = n.completeHint(h)
+			h.Hint = n.chooseHint(h)
 			n.health = n.describe(h, power)
 		}
-		p.adviseOnEtcd(c)
+		p.writeDiagnoses(c)
 		for _, n := range c.nodes {
 			results[n.ID()] = n.health
 		}
@@ -175,31 +177,14 @@ func (n *node) healthWithoutAnswer(found []verdict.Finding, power reading, blind
 	return h
 }
 
-// completeHint returns the usual remedy unless there is a specific one, and adds the way out for a dead one while etcd has the quorum for it.
-func (n *node) completeHint(h web.NodeHealth) string {
-	isSilent := h.Reason == reasonPoweredOff || h.Reason == reasonNoAnswer
-	if isSilent && n.mayBeWiped() {
-		finish := advice.Install.Of(n.Cluster, n.Name).With("--reinstall", n.Name).String()
-		return "the unfinished reinstallation " + n.record.Run + " has told it to wipe its system disk: unless it has run since, install it with `" + finish + "`"
-	}
-	hint := cmp.Or(h.Hint, reasons[h.Reason].hint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name, Host: n.vitals.Host}))
+// chooseHint returns the remedy that needs no facts about other nodes.
+func (n *node) chooseHint(h web.NodeHealth) string {
 	if h.Reason == reasonNotInstalled && n.Install && n.known.Hold == nil {
 		return "install it with " + advice.Install.Of(n.Cluster, n.Name).Inline()
 	}
-	if isLost(h) {
-		hint = cmp.Or(n.known.FallbackRemedy(), hint)
-	}
-	if isSilent && n.isHeldByOperator() && h.Hint == "" {
-		return verdict.HeldHint(n.Cluster, n.Name)
-	}
-	if isSilent && n.cluster.etcd.Leader() != "" {
-		hint += "; " + verdict.DeadHint(n.Cluster, n.Name)
-	}
-	return hint
-}
 
-// isHeldByOperator is false for the hold of a removal, which nobody should be told to release.
-func (n *node) isHeldByOperator() bool { return n.known.Hold != nil && !n.known.Hold.Removed }
+	return cmp.Or(h.Hint, reasons[h.Reason].hint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name, Host: n.vitals.Host}))
+}
 
 // resetGrace is how long a node may still answer after the order to wipe itself, while it stops its pods.
 const resetGrace = 15 * time.Minute
@@ -247,7 +232,7 @@ func (n *node) diagnose(power reading, blind bool) (reason, detail string) {
 		return reasonIncomplete, v.Err.Error()
 	case power.state == bmc.Off:
 		return reasonPoweredOff, ""
-	case blind:
+	case blind && !power.isStarting():
 		return reasonNoNetwork, ""
 	case n.object() != nil && n.object().Ready && time.Since(n.silentSince) > nodeGrace:
 		return reasonTalosSilent, ""
@@ -261,6 +246,8 @@ func (n *node) powerText(power reading) string {
 		return "it has no BMC to report its power state"
 	case n.known.Hold != nil:
 		return "its BMC is not queried during a hold"
+	case errors.Is(power.err, bmc.ErrNotTried):
+		return "its BMC rejected this password, which is retried ten minutes after that, so that the account is not locked"
 	case errors.Is(power.err, bmc.ErrUnauthorized):
 		return "its BMC rejected the password, which is not retried until `provision reload`"
 	case power.err != nil:
@@ -290,6 +277,9 @@ func (n *node) whyNoMember(diagnosis string) (reason, detail string) {
 // describe adds to a verdict what the probe has seen.
 func (n *node) describe(h web.NodeHealth, power reading) web.NodeHealth {
 	h.Member, h.Held = n.member(), n.known.Hold != nil
+	if h.Status != lifecycle.Healthy {
+		h.Machine = n.describeMachine(power)
+	}
 	if h.Member {
 		h.Checked, h.Address = n.probed.UTC(), n.vitals.Host
 	}

@@ -55,11 +55,22 @@ type Talos interface {
 type Sources struct {
 	// Talos may run sops or a command, so its result is kept. It returns nil if the inventory names no credentials.
 	Talos func(n inventory.Node, timeout time.Duration) (Talos, error)
-	// Power asks the BMC of a node.
-	Power func(context.Context, inventory.Node) (bmc.PowerState, error)
+	// Power asks the BMC of a node for the power state, and for the serials of its machine. Those may be missing.
+	Power func(context.Context, inventory.Node) (bmc.Identity, error)
 	// Leases returns the addresses that our DHCP gave to each MAC, the latest first. It may be nil.
 	Leases func() map[string][]netip.Addr
 }
+
+// Work says whether a job is changing a node.
+type Work int
+
+// The values of Work.
+const (
+	Idle Work = iota
+	// Interrupted means that the job has just lost its process. A reboot that it has ordered takes its time.
+	Interrupted
+	Active
+)
 
 // Prober probes the nodes of a site. Its methods must not be called concurrently.
 type Prober struct {
@@ -67,10 +78,10 @@ type Prober struct {
 	Site  string
 	// Elsewhere reports whether a node belongs to another site. It may be nil.
 	Elsewhere func(inventory.Node) bool
-	// Working returns the IDs of the nodes that jobs are changing, given the records of all nodes.
-	Working func([]store.Node) (map[string]bool, error)
+	// Working returns the nodes that jobs are changing by their IDs, given the records of all nodes.
+	Working func([]store.Node) (map[string]Work, error)
 	// Publish gets the health of each node by its ID, and that of each cluster with members. Tell then stores the events,
-	// so that whoever reads one finds the health that it reports.
+	// so that whoever reads one finds the health that it reports. Without Tell, a sweep writes nothing.
 	Publish func(map[string]web.NodeHealth, []web.ClusterHealth)
 	Tell    func(store.Event) error
 	// SawEtcd gets the name of a cluster whose etcd has a leader, once after each Follow. It may be nil.
@@ -97,15 +108,21 @@ type node struct {
 	controlPlane bool      // by its last answer, or else by the state
 	answered     time.Time // when it last answered as a member
 	silentSince  time.Time
-	degraded     time.Time // since when it has been Degraded in each sweep
-	health       web.NodeHealth
+	// behindBMC is what its BMC has last reported since it fell silent. It outlasts a hold, which keeps the probes off the BMC.
+	behindBMC identity.Facts
+	degraded  time.Time // since when it has been Degraded in each sweep
+	health    web.NodeHealth
 
 	known   machines.Found
 	record  store.Node
 	working bool
-	probed  time.Time
-	vitals  talos.Vitals
-	foreign string // why the Talos that answered is not this node's
+	// interrupted means that no process continues that work.
+	interrupted bool
+	// presumed means that it is a silent control plane of an etcd that has lost its quorum, and so lists no members.
+	presumed bool
+	probed   time.Time
+	vitals   talos.Vitals
+	foreign  string // why the Talos that answered is not this node's
 }
 
 // Follow sets the nodes of the inventory, of which those of the site are probed. sources is called again when credentials are to be read anew.
@@ -139,6 +156,15 @@ func (p *Prober) Follow(nodes []inventory.Node, sources func() Sources) {
 // Sweep probes the nodes once, publishes their health, and announces what has changed. interval is the usual time
 // between two sweeps.
 func (p *Prober) Sweep(ctx context.Context, interval time.Duration) error {
+	return p.sweep(ctx, interval, powerIntervals*interval)
+}
+
+// SweepOnRequest is Sweep for an operator who waits for the result, and may just have switched a machine on.
+func (p *Prober) SweepOnRequest(ctx context.Context, interval time.Duration) error {
+	return p.sweep(ctx, interval, 0)
+}
+
+func (p *Prober) sweep(ctx context.Context, interval, maxPowerAge time.Duration) error {
 	began := time.Now()
 	p.openCredentials(seldom * interval)
 	if err := errors.Join(p.loadLedgers(), p.readState(time.Time{})); err != nil {
@@ -161,11 +187,12 @@ func (p *Prober) Sweep(ctx context.Context, interval time.Duration) error {
 		return err
 	}
 	for _, c := range p.clusters {
+		c.presumeMembers()
 		seen := c.buildObservation()
 		lists.Go(func() { c.surveyNetwork(ctx, seen) })
 		lists.Go(func() { c.surveyEtcd(ctx) })
 	}
-	p.askBMCs(ctx, powerIntervals*interval)
+	p.askBMCs(ctx, maxPowerAge)
 	lists.Wait()
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -176,6 +203,9 @@ func (p *Prober) Sweep(ctx context.Context, interval time.Duration) error {
 		if c.hasShrunk && p.LostNode != nil {
 			p.LostNode(c.name)
 		}
+	}
+	if p.Tell == nil {
+		return nil
 	}
 	return errors.Join(p.announce(interval), p.reportEtcd())
 }
@@ -220,12 +250,30 @@ func (p *Prober) readState(began time.Time) error {
 	for _, n := range p.nodes {
 		n.known, n.record = known.Find(n.Node, identity.Facts{}), *cmp.Or(byID[n.ID()], &store.Node{})
 		meanwhile := !began.IsZero() && (n.working || n.record.Since.After(began) && lifecycle.State(n.record.State).Standing() == lifecycle.Done)
-		n.working = working[n.ID()] || meanwhile
+		n.working = working[n.ID()] != Idle || meanwhile
+		n.interrupted = working[n.ID()] == Interrupted
 		if n.host == "" {
 			n.controlPlane = cmp.Or(n.known.Role, n.record.Role, n.MachineType()) == "controlplane"
 		}
 	}
+	p.dropTakenCandidates()
 	return nil
+}
+
+// dropTakenCandidates keeps a new board from counting as a member because it may be the machine of another node.
+func (p *Prober) dropTakenCandidates() {
+	if !slices.ContainsFunc(p.nodes, func(n *node) bool { return len(n.known.Maybe) > 0 }) {
+		return
+	}
+
+	isTaken := make(map[string]bool, len(p.nodes))
+	for _, n := range p.nodes {
+		isTaken[n.known.ID] = true
+	}
+
+	for _, n := range p.nodes {
+		n.known.Maybe = slices.DeleteFunc(n.known.Maybe, func(m store.Machine) bool { return isTaken[m.ID] })
+	}
 }
 
 // ask probes the nodes that have credentials and are due.
@@ -311,8 +359,12 @@ func (n *node) whyForeign(v talos.Vitals) string {
 		return ""
 	}
 	named := v.Kubernetes.Name == n.Name
+	fileKey, fileAgrees, _ := identity.Compare([]identity.Facts{n.Facts()}, v.Facts)
+	fitsFile := named && v.Host == n.IP && (fileKey == "" || fileAgrees)
 	switch key, agrees, why := n.compare(v.Facts); {
 	case agrees && key.OfOneNode():
+		return ""
+	case fitsFile: // after a swap of its mainboard, only the state has the old values
 		return ""
 	case !agrees && key != "" && (key != identity.KeySerial || !named): // the inventory may have the board's serial, which Talos does not report
 		return why

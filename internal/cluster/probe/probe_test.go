@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -44,19 +44,18 @@ func TestAnOutageAndItsEndAreAnnouncedOnceAcrossRestarts(t *testing.T) {
 
 func TestASilentNodeThatWasToldToWipeItselfNeedsAnInstallationUnlessItHasRunSince(t *testing.T) {
 	withSite(t, 3, func(s *site) {
-		advises := func(flag string) bool { return strings.Contains(s.health["prod/n1"].Hint, flag) }
 		s.sweeps(1)
 		s.must(s.state.Record(store.Node{Cluster: "prod", Name: "n1", Run: "r1", State: "Booting", Reinstall: true, ToldToWipe: time.Now()}, store.Event{}))
 		s.kill(1)
 		s.sweeps(2)
-		if !advises("--reinstall n1") || advises("--dead") {
+		if s.health["prod/n1"].Machine.WipedBy != "r1" {
 			s.t.Errorf("after the wipe: %+v", s.health["prod/n1"])
 		}
 		s.revive(1)
 		s.sweeps(int(resetGrace/interval) + 1)
 		s.kill(1)
 		s.sweeps(2)
-		if advises("--reinstall") || !advises("--dead") {
+		if s.health["prod/n1"].Machine.WipedBy != "" {
 			s.t.Errorf("after it has run again: %+v", s.health["prod/n1"])
 		}
 	})
@@ -161,7 +160,7 @@ func TestABlipRaisesNothing(t *testing.T) {
 func TestANodeThatAJobChangesRaisesNothingUntilTheJobHasEnded(t *testing.T) {
 	withSite(t, 3, func(s *site) {
 		s.sweeps(1)
-		s.working = map[string]bool{"prod/n0": true}
+		s.working = map[string]Work{"prod/n0": Active}
 		s.kill(0)
 		s.change(1, func(v *talos.Vitals) { v.Kubernetes.Ready = false })
 		s.sweeps(5)
@@ -316,5 +315,86 @@ func TestAMemberThatRejectsTheCredentialsGetsTheRemedyForARotation(t *testing.T)
 		if want := verdict.RotatedTalosCAHint.For(advice.Subject{Cluster: "prod"}); s.health["prod/n0"].Hint != want || s.clusters[0].Findings[0].Hint != want {
 			s.t.Errorf("the node is %+v, and the cluster %+v", s.health["prod/n0"], s.clusters[0])
 		}
+	})
+}
+
+func TestARequestedSweepSeesAPowerOnAtOnce(t *testing.T) {
+	withSite(t, 3, func(s *site) {
+		s.sweeps(1)
+		s.kill(1)
+		s.power = bmc.Off
+		s.sweeps(1)
+
+		s.power = bmc.On
+		s.must(s.prober.SweepOnRequest(s.t.Context(), interval))
+		if h := s.health["prod/n1"]; h.Power != "On" || !h.Machine.Starting {
+			s.t.Errorf("after the power-on: %+v", h)
+		}
+
+		s.sweeps(int(bootTime/interval) + 1)
+		if h := s.health["prod/n1"]; h.Machine.Starting {
+			s.t.Errorf("after the time of a boot: %+v", h)
+		}
+	})
+}
+
+func TestTheNodeOfARolloutIsFoundOffIfNothingElseWillSaySo(t *testing.T) {
+	for name, c := range map[string]struct {
+		work Work
+		off  []int
+		want string
+	}{
+		"it reboots":             {Active, []int{1}, "Progressing/Job"},
+		"the rack is off":        {Active, []int{1, 2}, "Down/PoweredOff"},
+		"its job is interrupted": {Interrupted, []int{1}, "Down/PoweredOff"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, 3, func(s *site) {
+				s.sweeps(1)
+				s.must(s.state.Record(store.Node{Cluster: "prod", Name: "n1", Run: "u1", State: "Rebooting", Since: time.Now()}, store.Event{}))
+				s.working = map[string]Work{"prod/n1": c.work}
+				s.power = bmc.Off
+				s.kill(c.off...)
+				s.sweeps(1)
+				s.is("n1", c.want)
+			})
+		})
+	}
+}
+
+func TestI14WithoutAStateTheSilentControlPlanesOfAnEtcdWithoutQuorumAreMembers(t *testing.T) {
+	withSite(t, 3, func(s *site) {
+		s.nodes[1].Labels = map[string]string{"role": "controlplane"}
+		s.change(0, func(v *talos.Vitals) { v.Member.Leader = 0 })
+		s.kill(1, 2)
+		s.power = bmc.Off
+		s.restart()
+		s.sweeps(1)
+		s.is("n1", "Down/PoweredOff")
+		s.is("n2", "Unknown/NeverSeen")
+	})
+}
+
+func TestANewMainboardThatOnlyTheStateCanTellIsHealthy(t *testing.T) {
+	withSite(t, 2, func(s *site) {
+		old := identity.Facts{UUID: s.nodes[1].UUID}
+		s.must(s.state.Record(store.Node{Cluster: "prod", Name: "n1", Run: "r1", State: "Ready", TalosFacts: old}, store.Event{}))
+		s.nodes[1].UUID = ""
+		s.change(1, func(v *talos.Vitals) { v.Facts.UUID = "7a1e0000-1234-4000-8000-0cc47affffff" })
+		s.restart()
+		s.sweeps(1)
+		s.is("n1", "Healthy/")
+	})
+}
+
+func TestANodeThatStaysOffInItsTurnIsFoundBeforeTheRolloutGivesUp(t *testing.T) {
+	withSite(t, 3, func(s *site) {
+		s.sweeps(1)
+		s.must(s.state.Record(store.Node{Cluster: "prod", Name: "n1", Run: "u1", State: "Rebooting", Since: time.Now()}, store.Event{}))
+		s.working = map[string]Work{"prod/n1": Active}
+		s.power = bmc.Off
+		s.kill(1)
+		s.sweeps(int(rebootTime/interval) + 2)
+		s.is("n1", "Down/PoweredOff")
 	})
 }

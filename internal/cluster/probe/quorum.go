@@ -3,41 +3,30 @@ package probe
 import (
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/clusters"
-	"github.com/talos-provision/provision/internal/cluster/restore"
-	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 )
 
-// hintNoQuorum names the restore last, because it loses what was written after the snapshot.
-var hintNoQuorum = "etcd has no quorum: bring a majority of the control planes back; if their data is lost, see " + wording.ManualURL("backups.md#restore-etcd")
+// findQuorum only calls it lost if every control plane is down, or has said that it knows no leader (I14).
+func (c *cluster) findQuorum() diagnosis.Quorum {
+	planes := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !n.controlPlane || !n.health.Member || n.known.Stale != nil })
 
-// RestoreHint is the hint of a failing control plane while the restore of its cluster is interrupted.
-func RestoreHint(cluster string) string {
-	return "an etcd restore is unfinished: continue it with " + advice.Restore.Of(cluster).Inline()
+	switch {
+	case slices.ContainsFunc(planes, (*node).hasLeader):
+		return diagnosis.QuorumHeld
+	case len(planes) == 0, slices.ContainsFunc(planes, func(n *node) bool { return !n.health.Status.Failing() }):
+		return diagnosis.QuorumUnknown
+	}
+
+	return diagnosis.QuorumLost
 }
 
-// adviseOnEtcd replaces the hints of failing control planes if the fault is the cluster's. The remedy for one node would
-// then not work, or do harm: a control plane that a restore takes for lost must stay off.
-func (p *Prober) adviseOnEtcd(c *cluster) {
-	planes := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !n.controlPlane || !n.health.Member })
-	failing := slices.DeleteFunc(slices.Clone(planes), func(n *node) bool { return !n.health.Status.Failing() })
-	if len(failing) == 0 || slices.ContainsFunc(planes, func(n *node) bool { return n.working }) {
-		return
-	}
-	registry := clusters.Registry{State: p.Store}
-	for _, n := range p.nodes {
-		registry.Nodes = append(registry.Nodes, n.Node)
-	}
-	unfinished, _ := restore.Load(registry, c.name) // an unreadable record must not hide the outage
-	led := slices.ContainsFunc(planes, (*node).hasLeader)
-	for _, n := range failing {
-		switch reason := n.health.Reason; {
-		case unfinished.Run != "":
-			n.health.Hint, n.health.Restoring = RestoreHint(c.name), true
-		case !led && len(failing) == len(planes) && (reason == reasonEtcd || reason == reasonMaintenance):
-			n.health.Hint = hintNoQuorum
-		}
+// presumeMembers is for an empty state. A control plane that is still being installed shows that its cluster is new.
+func (c *cluster) presumeMembers() {
+	waitsForOthers := func(n *node) bool { return n.controlPlane && n.answers() && n.known.Installing == nil && !n.working }
+	lacksQuorum := c.objects == nil && slices.ContainsFunc(c.nodes, waitsForOthers) && !slices.ContainsFunc(c.nodes, (*node).hasLeader)
+
+	for _, n := range c.nodes {
+		n.presumed = lacksQuorum && n.controlPlane && n.silent()
 	}
 }
 

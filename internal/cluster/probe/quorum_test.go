@@ -2,46 +2,54 @@ package probe
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/clusters"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/restore"
-	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-func TestTheHintOfAControlPlaneFollowsTheStateOfEtcd(t *testing.T) {
+func TestTheQuorumAndTheHintsFollowTheStateOfEtcd(t *testing.T) {
 	withSite(t, 4, func(s *site) {
-		hints := func(when string, want ...string) {
+		expect := func(when string, quorum diagnosis.Quorum, restoring ...string) {
 			s.t.Helper()
 			s.sweeps(1)
-			for i, n := range s.nodes {
-				if got := s.health[n.ID()].Hint; got != want[i] {
-					s.t.Errorf("%s, %s has the hint %q, want %q", when, n.Name, got, want[i])
+
+			var got []string
+			for _, n := range s.nodes {
+				if h := s.health[n.ID()]; h.Restoring && h.Hint == RestoreHint("prod") {
+					got = append(got, n.Name)
 				}
 			}
+
+			if s.clusters[0].Quorum != quorum || !slices.Equal(got, restoring) {
+				s.t.Errorf("%s, the quorum is %q, and %v wait for a restore", when, s.clusters[0].Quorum, got)
+			}
 		}
-		n2 := advice.Subject{Cluster: "prod", Node: "n2"}
-		silent, worker, resume := reasons[reasonNoAnswer].hint.For(n2), reasons[reasonAPIDown].hint.For(n2), RestoreHint("prod")
 		for i := range 3 {
 			s.change(i, func(v *talos.Vitals) { v.Role, v.Etcd.State, v.Member.Leader = "controlplane", "Running", 1 })
 		}
-		hints("at first", "", "", "", "")
+		expect("at first", diagnosis.QuorumHeld)
 		s.change(1, func(v *talos.Vitals) { v.Etcd.State, v.Member.Leader = "Preparing", 0 })
-		hints("with a quorum", "", reasons[reasonEtcd].hint.For(advice.Subject{Host: s.nodes[1].IP}), "", "")
+		expect("with one member less", diagnosis.QuorumHeld)
 		s.kill(2)
 		s.change(0, func(v *talos.Vitals) { v.Member.Leader = 0 })
-		hints("without a quorum", hintNoQuorum, hintNoQuorum, silent, worker)
+		expect("without a leader", diagnosis.QuorumLost)
+		if !s.health["prod/n2"].Machine.ControlPlane {
+			s.t.Error("the silent control plane has lost its role")
+		}
 		s.must(restore.Record{Run: "r1"}.Save(clusters.Registry{State: s.state}, "prod"))
-		hints("after an interrupted restore", resume, resume, resume, worker)
-		s.working = map[string]bool{"prod/n0": true, "prod/n1": true}
-		hints("while the restore runs", "", "", silent, "")
+		expect("after an interrupted restore", diagnosis.QuorumLost, "n0", "n1", "n2")
+		s.working = map[string]Work{"prod/n0": Active, "prod/n1": Active}
+		expect("while the restore runs", diagnosis.QuorumUnknown)
 		s.working = nil
 		s.must(restore.End(clusters.Registry{State: s.state}, "prod"))
-		hints("after it was abandoned", hintNoQuorum, hintNoQuorum, silent, worker)
+		expect("after it was abandoned", diagnosis.QuorumLost)
 	})
 }
 
@@ -71,7 +79,7 @@ func TestAStaleMachineIsDownEvenIfItsOldEtcdIsHealthy(t *testing.T) {
 		_, err = s.state.UpdateCluster("c1", func(c *record.Cluster) { c.AddStale(member) })
 		s.must(err)
 		s.sweeps(1)
-		if h := s.health[n.ID()]; !h.Status.Failing() || MayPowerOn(h) || h.Hint != member.Remedy(n.Cluster, n.Name) {
+		if h := s.health[n.ID()]; h.Reason != reasonStaleEtcd || strings.Contains(h.Hint, "power on") {
 			s.t.Errorf("%+v", h)
 		}
 	})

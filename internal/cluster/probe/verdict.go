@@ -63,7 +63,8 @@ func (c *cluster) buildObservation() verdict.Observation {
 		voter := n.controlPlane && (n.member() || n.known.Removed.IsZero() || c.isVoter(n))
 		seen := verdict.Node{Name: n.Name, ControlPlane: voter, Talos: verdict.AcceptFailures(n.Node, n.vitals.Running), Installed: n.known.InstalledInCluster() || !n.answered.IsZero()}
 		seen.Talos.Reached = n.answers()
-		seen.Held = n.isHeldByOperator()
+		seen.Held = n.known.Hold != nil && !n.known.Hold.Removed
+		seen.Foreign = n.foreign
 		if object := n.object(); object != nil {
 			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours && !n.working}
 		}
@@ -163,6 +164,7 @@ func (c *cluster) health() web.ClusterHealth {
 	}
 	v.Status = verdict.StatusOf(v.Findings)
 	h := Describe(c.name, v)
+	h.Quorum = c.findQuorum()
 	if h.Status == web.ClusterHealthy && slices.ContainsFunc(c.nodes, func(n *node) bool { return n.working }) {
 		h.Status = web.ClusterProgressing
 	}

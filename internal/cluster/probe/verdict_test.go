@@ -18,8 +18,8 @@ func TestTheVerdictOnAClusterAllowsForJobsAndForWhatCannotBeSeen(t *testing.T) {
 	}{
 		"nothing":            {func(*site) {}, web.ClusterHealthy, nil},
 		"a worker is down":   {func(s *site) { s.kill(1) }, web.ClusterUnhealthy, []string{"unreachable"}},
-		"a job reboots one":  {func(s *site) { s.kill(0); s.working = map[string]bool{"prod/n0": true} }, web.ClusterProgressing, nil},
-		"down beside a job":  {func(s *site) { s.kill(1, 2); s.working = map[string]bool{"prod/n2": true} }, web.ClusterUnhealthy, []string{"unreachable"}},
+		"a job reboots one":  {func(s *site) { s.kill(0); s.working = map[string]Work{"prod/n0": Active} }, web.ClusterProgressing, nil},
+		"down beside a job":  {func(s *site) { s.kill(1, 2); s.working = map[string]Work{"prod/n2": Active} }, web.ClusterUnhealthy, []string{"unreachable"}},
 		"etcd is full":       {func(s *site) { s.alarms = []talos.Alarm{{MemberID: 1, Type: talos.AlarmNoSpace}} }, web.ClusterUnhealthy, []string{"etcd-alarm"}},
 		"we have no network": {func(s *site) { s.kill(0, 1, 2) }, web.ClusterUnknown, []string{"unreachable", "unreachable", "unreachable"}},
 		"no credentials": {

@@ -104,6 +104,8 @@ type StartedRollout struct {
 	FailedConfigs map[string]string `json:"failedConfigs,omitempty"`
 	// FailedGeneration is the ID of that inventory.
 	FailedGeneration string `json:"failedGeneration,omitempty"`
+	// LacksImage means that the registry did not have one of its images at the last attempt.
+	LacksImage bool `json:"lacksImage,omitempty"`
 	// Preempted is that of the stopped rollout which this one has gone before, or nil.
 	Preempted *StartedRollout `json:"preempted,omitempty"`
 }

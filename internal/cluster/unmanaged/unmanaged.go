@@ -14,6 +14,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
@@ -153,7 +154,7 @@ func (s Survey) advise(ctx context.Context, m *Member, unlisted []store.Machine,
 	case m.Address == "":
 		m.Command, m.Note = s.deletion(*m), "it has no address"
 	default:
-		m.Command, m.Removable, m.Note = verdict.RemoveDeadCommand(s.Cluster, m.Name), true, "it does not respond"
+		m.Command, m.Removable, m.Note = advice.Remove.Of(s.Cluster, m.Name).With("--dead").String(), true, "it does not respond"
 	}
 }
 
@@ -171,7 +172,7 @@ func (s Survey) adviseMoved(ctx context.Context, m *Member, owner file) bool {
 	case answers, m.object.Ready:
 		m.Command = advice.Remove.Of(s.Cluster, m.Name).String()
 	case owner.formerName != "": // only the state can tell that a silent machine was not installed elsewhere since
-		m.Command = verdict.RemoveDeadCommand(s.Cluster, m.Name)
+		m.Command = advice.Remove.Of(s.Cluster, m.Name).With("--dead").String()
 	default:
 		m.PowerOn = advice.PowerOn.Of(owner.node.Cluster, owner.name).String()
 		return false
@@ -213,13 +214,14 @@ func (s Survey) recall(m *Member, unlisted []store.Machine) {
 // deletion returns the command that deletes what the cluster has of a member, and touches no machine.
 func (s Survey) deletion(m Member) string {
 	var commands []string
+	member := fmt.Sprintf("%x", m.etcd)
 	if i := slices.IndexFunc(s.Observed, func(o *observation.Machine) bool { return s.Etcd.Status[o.Node.Name].Leader != 0 }); i >= 0 && m.etcd != 0 {
-		commands = append(commands, fmt.Sprintf("talosctl etcd remove-member %x --nodes %s", m.etcd, s.Observed[i].Address()))
+		commands = append(commands, wording.Command("talosctl", "etcd", "remove-member", member, "--nodes", s.Observed[i].Address()))
 	} else if m.etcd != 0 {
-		commands = append(commands, fmt.Sprintf("talosctl etcd remove-member %x", m.etcd))
+		commands = append(commands, wording.Command("talosctl", "etcd", "remove-member", member))
 	}
 	if m.object.Name != "" {
-		commands = append(commands, "kubectl delete node "+m.object.Name)
+		commands = append(commands, wording.Command("kubectl", "delete", "node", m.object.Name))
 	}
 	return strings.Join(commands, " && ")
 }

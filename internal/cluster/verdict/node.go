@@ -21,7 +21,9 @@ type Node struct {
 	Held bool
 	// Fallback is the remedy for a node that has not come back from an upgrade of Talos. It is empty for any other.
 	Fallback string
-	Talos    talos.Running
+	// Foreign says why the Talos at its address is that of another machine, or is "".
+	Foreign string
+	Talos   talos.Running
 	// Object is nil if the list of Nodes does not have it.
 	Object *Object
 }
@@ -41,6 +43,9 @@ func (n Node) answers() bool { return n.Talos.Reached && n.Talos.Err == nil }
 
 func (n Node) findings(cluster string, listed, apiDown bool) []Finding {
 	r := n.Talos
+	if n.Foreign != "" {
+		return []Finding{find(WrongMachine, n.Name, "another machine responds at its address: %s", n.Foreign)}
+	}
 	if !r.Reached {
 		return []Finding{n.Absence(cluster)}
 	}

@@ -30,6 +30,7 @@ const (
 	Unreachable   Code = "unreachable"
 	Maintenance   Code = "in-maintenance"
 	WrongCluster  Code = "wrong-cluster"
+	WrongMachine  Code = "wrong-machine"
 	NoAccess      Code = "no-access"
 	Incomplete    Code = "incomplete"
 	NotRunning    Code = "not-running"
@@ -70,15 +71,16 @@ var meanings = map[Code]struct {
 	status Status
 	hint   advice.Hint
 }{
-	Unreachable:   {Unhealthy, advice.Text("check its console and its network")},
+	Unreachable:   {Unhealthy, advice.Text("check its power, its console and its network")},
 	Maintenance:   {Unhealthy, advice.Format("it has no machine config: install it with %s", advice.Install.OnCluster())},
 	WrongCluster:  {Unknown, advice.Format("fix its address in the inventory, or use the talosconfig of its cluster; after `talosctl rotate-ca`, %s", importHint)},
+	WrongMachine:  {Unhealthy, advice.Text("check its ip and its identity in the inventory")},
 	NoAccess:      {Unknown, advice.Text("check the cluster's talosconfig or secretsBundle")},
 	Incomplete:    {Unknown, nil},
 	NotRunning:    {Unhealthy, advice.Format("check %s and %s", advice.Talosctl("get", "machinestatus"), advice.Talosctl("services"))},
 	NotRegistered: {Unhealthy, advice.Format("check %s", advice.Talosctl("logs", "kubelet"))},
 	NotReady:      {Unhealthy, advice.Format("check `kubectl describe node`, the CNI, and %s", advice.Talosctl("logs", "kubelet"))},
-	Pressure:      {Unhealthy, advice.Text("its kubelet evicts pods and refuses new ones: check `kubectl describe node`, and the eviction thresholds in its machine config")},
+	Pressure:      {Unhealthy, pressureHint},
 	NodeUnknown:   {Unknown, advice.Text("check `kubectl get nodes`")},
 	APIDown:       {Unknown, advice.Text("check the control planes")},
 	Failing:       {Unhealthy, advice.Format("it may not survive a reboot: fix its machine config, and run %s; %s", advice.ConfigApply.OnCluster(), controllerLogHint)},
@@ -108,6 +110,10 @@ var meanings = map[Code]struct {
 	Removed: {Healthy, nil}, // see WarnOfRemoved
 }
 
+var pressureHint = advice.Format("its kubelet evicts pods and refuses new ones: check `kubectl describe node`; "+
+	"for DiskPressure, %s shows what fills the disk, such as a local volume; otherwise check the eviction thresholds in its machine config",
+	advice.Talosctl("usage", "--humanize", "--depth", "2", "/var"))
+
 // Hint returns the usual remedy for a code.
 func (c Code) Hint() advice.Hint { return meanings[c].hint }
 
@@ -129,9 +135,9 @@ func find(code Code, node, format string, args ...any) Finding {
 }
 
 // WarnOfRemoved returns the warning about a node that has left its cluster, and whose file still has install: true.
-func WarnOfRemoved(cluster, node string) Finding {
+func WarnOfRemoved(node string) Finding {
 	f := find(Removed, node, "it was removed, and its file still has install: true")
-	f.Hint = "delete its file, or set install: false; only if it is to be installed again, run " + advice.Release.Of(cluster, node).Inline()
+	f.Hint = "delete its file, or set install: false"
 
 	return f
 }
@@ -179,8 +185,10 @@ func Judge(o Observation) Verdict {
 	}
 	allReject := o.AllReject()
 	apiDown, hosts := o.apiDown(), make(map[string]string, len(o.Nodes))
+	installed := make(map[string]bool, len(o.Nodes))
 	for _, n := range o.Nodes {
 		hosts[n.Name] = n.Talos.Host
+		installed[n.Name] = n.Installed
 		n.Installed = n.Installed || allReject
 		v.Findings = append(v.Findings, n.findings(o.Cluster, o.Listed, apiDown)...)
 		if n.Object != nil && n.Object.Cordoned {
@@ -196,8 +204,8 @@ func Judge(o Observation) Verdict {
 	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.networkFindings(), o.Warnings(), o.rotationFindings())
 	for i, f := range v.Findings {
 		f.Hint = Advise(f, advice.Subject{Cluster: o.Cluster, Node: f.Node, Host: hosts[f.Node]})
-		if f.Code == Unreachable {
-			f.Hint = o.adviseOnUnreachable(f)
+		if f.Code == Unreachable && !installed[f.Node] { // it may wait in maintenance mode at a leased address
+			f.Hint = "if it is not installed yet, " + advice.Plan.Of(o.Cluster).Inline() + " shows what it lacks; otherwise " + f.Hint
 		}
 		v.Findings[i] = f
 	}
@@ -206,40 +214,6 @@ func Judge(o Observation) Verdict {
 }
 
 func (o Observation) subject() advice.Subject { return advice.Subject{Cluster: o.Cluster} }
-
-// adviseOnUnreachable completes the remedy of a node that does not respond.
-func (o Observation) adviseOnUnreachable(f Finding) string {
-	var n Node
-	if i := slices.IndexFunc(o.Nodes, func(n Node) bool { return n.Name == f.Node }); i >= 0 {
-		n = o.Nodes[i]
-	}
-	if n.Held {
-		return HeldHint(o.Cluster, f.Node)
-	}
-	hint := f.Hint
-	if !n.Installed { // it may wait in maintenance mode at a leased address
-		hint = "if it is not installed yet, " + advice.Plan.Of(o.Cluster).Inline() + " shows what it lacks; otherwise " + hint
-	}
-	if o.Etcd.Leader() != "" { // a removal needs the quorum
-		hint += "; " + DeadHint(o.Cluster, f.Node)
-	}
-	return hint
-}
-
-// HeldHint is the remedy for a member that is on hold, and does not respond.
-func HeldHint(cluster, node string) string {
-	return "it is on hold, so somebody may be working on it; when they are done, run " + advice.Release.Of(cluster, node).Inline()
-}
-
-// RemoveDeadCommand returns the command that removes a node that does not respond.
-func RemoveDeadCommand(cluster, node string) string {
-	return advice.Remove.Of(cluster, node).With("--dead").String()
-}
-
-// DeadHint ends the remedy for a member that does not respond.
-func DeadHint(cluster, node string) string {
-	return "if it will not come back, run `" + RemoveDeadCommand(cluster, node) + "`"
-}
 
 // StatusOf returns the gravest status of some findings.
 func StatusOf(found []Finding) Status {

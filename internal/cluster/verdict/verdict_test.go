@@ -155,31 +155,6 @@ func TestTalosIsToldNoAddressesIfEtcdOrAKubeletUsesOthers(t *testing.T) {
 	}
 }
 
-func TestTheRemovalOfADeadNodeIsOnlyAdvisedWithAQuorum(t *testing.T) {
-	t.Parallel()
-	const command = "`provision remove n3 --cluster prod --dead`"
-	for _, leader := range []uint64{1, 0} {
-		o := sound()
-		o.Nodes[3].Talos = talos.Running{}
-		for name := range o.Etcd.Status {
-			o.member(name, func(s *EtcdStatus) { s.Leader = leader })
-		}
-		if f := Judge(o).Findings[0]; f.Node != "n3" || strings.Contains(f.Hint, command) != (leader != 0) {
-			t.Errorf("with the leader %d, the finding is %+v", leader, f)
-		}
-	}
-}
-
-func TestAHeldNodeThatIsDownIsToBeReleasedAndNotRemoved(t *testing.T) {
-	t.Parallel()
-	o := sound()
-	o.Nodes[3].Talos, o.Nodes[3].Held = talos.Running{}, true
-	f := Judge(o).Findings[0]
-	if !strings.Contains(f.Hint, "`provision release n3 --cluster prod`") || strings.Contains(f.Hint, "--dead") {
-		t.Errorf("the finding is %+v", f)
-	}
-}
-
 func TestARotationIsTheLikelyCauseOnlyForAMachineOfTheCluster(t *testing.T) {
 	t.Parallel()
 	const command = "`provision cluster rotate prod --from-cluster --talosconfig FILE`"

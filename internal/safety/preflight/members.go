@@ -3,7 +3,6 @@ package preflight
 import (
 	"fmt"
 
-	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/util/advice"
 )
@@ -20,7 +19,7 @@ func memberOfOtherCluster(r request) (text, hint string) {
 	cluster, name := r.Membership.Cluster, r.Membership.Name
 	hint = "move its file back, or remove it there first with " + advice.Remove.Of(cluster, name).Inline()
 	if r.System == observation.Silent {
-		hint = "power it on, and then " + hint + "; " + verdict.DeadHint(cluster, name)
+		hint = "bring it back, and then " + hint + "; if it will not come back, run " + advice.Remove.Of(cluster, name).With("--dead").Inline()
 	}
 	return fmt.Sprintf("it is still a member of the cluster %s, as %s", cluster, name), hint
 }
@@ -30,5 +29,5 @@ func memberIsOff(r request) (text, hint string) {
 	isMember := r.Membership.Cluster != "" && !r.InOtherCluster()
 	isOff := r.System == observation.Silent && r.Powered() == observation.No
 	return when(isMember && isOff, "it is powered off, and its cluster lists it as the member %s", r.Membership.Name),
-		"power it on with " + r.formatCommand(advice.PowerOn)
+		advice.AskDiagnosis(r.Node.Cluster)
 }

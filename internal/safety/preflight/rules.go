@@ -144,9 +144,9 @@ func installedBefore(r request) (text, hint string) {
 	if former := cmp.Or(r.Record.Address, r.Known.Address); former != "" && former != r.Host {
 		host += ", its address; it was at " + former + " before"
 	}
-	hint = "power it on and check its network; " + reinstallHint
-	if r.Known.Removed.IsZero() {
-		hint += "; " + verdict.DeadHint(r.Node.Cluster, r.Node.Name)
+	hint = advice.AskDiagnosis(r.Node.Cluster)
+	if !r.Known.Removed.IsZero() || !r.Known.InstalledInCluster() { // it is no member, so there is no diagnosis
+		hint = reinstallHint
 	}
 	return fmt.Sprintf("run %s installed it, and it does not respond at %s", run, host), hint
 }
@@ -158,7 +158,7 @@ func listedByCluster(r request) (text, hint string) {
 	listed := r.Listed == observation.Yes || r.Membership.Cluster != ""
 	return when(listed && r.System == observation.Silent && r.Powered() != observation.No && !reinstalling,
 			"%s and does not respond, and its cluster lists a member with its name or address", r.power()),
-		"check the network between here and the node; " + reinstallHint + "; " + verdict.DeadHint(r.Node.Cluster, r.Node.Name)
+		advice.AskDiagnosis(r.Node.Cluster)
 }
 
 // power describes a machine that is not known to be off.
@@ -197,7 +197,7 @@ func notInMaintenance(r request) (text, hint string) {
 func silentButNotDead(r request) (text, hint string) {
 	anotherAnswers := r.Running.Reached && r.Conflict != "" // conflict refuses that, and --dead is no remedy
 	return when(r.System == observation.Silent && !anotherAnswers && !r.consent.Dead && !r.consent.Begun, "nothing responds at %s: %v", cmp.Or(r.Host, "any known address"), r.Probe.Err),
-		"check its console and network; " + verdict.DeadHint(r.Node.Cluster, r.Node.Name)
+		"bring it back first, or add --dead if it will not come back"
 }
 
 func silent(r request) (text, hint string) {

@@ -24,6 +24,7 @@ const (
 	Console     Verb = "console"
 	Defrag      Verb = "cluster defrag"
 	Describe    Verb = "describe"
+	Discover    Verb = "inventory discover"
 	Events      Verb = "events"
 	Health      Verb = "cluster health"
 	Hold        Verb = "hold"
@@ -36,6 +37,7 @@ const (
 	PowerOn     Verb = "bmc power on"
 	Reboot      Verb = "reboot"
 	Release     Verb = "release"
+	Reload      Verb = "reload"
 	Remove      Verb = "remove"
 	Restore     Verb = "cluster restore"
 	Resume      Verb = "resume"
@@ -43,6 +45,7 @@ const (
 	Status      Verb = "status"
 	Stop        Verb = "stop"
 	Upgrade     Verb = "upgrade"
+	Validate    Verb = "inventory validate"
 	Wipe        Verb = "wipe"
 )
 
@@ -59,14 +62,16 @@ func (v Verb) takesNodesAsArgument() bool {
 
 func (v Verb) takesClusterAsArgument() bool { return strings.HasPrefix(string(v), "cluster ") }
 
+func (v Verb) takesCluster() bool { return v != Reload && v != Validate }
+
 // Command is a command line of provision for one cluster.
 type Command struct {
-	Verb    Verb
-	Cluster string
+	Verb    Verb   `json:"verb"`
+	Cluster string `json:"cluster,omitempty"`
 	// Nodes are names, or one pattern. Without any, the command is for the whole cluster.
-	Nodes []string
+	Nodes []string `json:"nodes,omitempty"`
 	// Flags has the other flags, each followed by its value if it has one.
-	Flags []string
+	Flags []string `json:"flags,omitempty"`
 }
 
 // Of returns the command for a cluster, or for some of its nodes.
@@ -99,7 +104,7 @@ func (c Command) String() string {
 	}
 	if c.Verb.takesClusterAsArgument() {
 		words = append(words, cluster)
-	} else {
+	} else if c.Verb.takesCluster() {
 		words = append(words, "--cluster", cluster)
 	}
 	if nodes != "" {

@@ -46,6 +46,11 @@ func (v Verb) OnNode(flags ...string) Hint {
 	return func(s Subject) string { return v.Of(s.Cluster, cmp.Or(s.Node, anyNode)).With(flags...).Inline() }
 }
 
+// AskDiagnosis is the remedy for a node that is down. Which step helps depends on facts that only the diagnosis has.
+func AskDiagnosis(cluster string) string {
+	return Health.Of(cluster).Inline() + " finds out why, and shows the next step"
+}
+
 // Talosctl is a command of talosctl for the subject's host, as a part of a hint.
 func Talosctl(words ...string) Hint {
 	return func(s Subject) string {

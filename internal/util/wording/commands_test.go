@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -20,9 +19,6 @@ var (
 	// commandWithValue matches a format in which a value follows the program, before the command ends.
 	commandWithValue = regexp.MustCompile(
 		"(^|`|[&|] )(kubectl|talosctl|git (-C|add|checkout|clone|commit|pull|push|restore|revert|rm)) [^`&|]*%")
-
-	// unquotedFiles have commands whose values are hashes, addresses and names of Node objects, which need no quotes.
-	unquotedFiles = []string{"internal/cluster/condition/jobs.go", "internal/cluster/unmanaged/unmanaged.go"}
 )
 
 // A name may come from a tenant of the cluster, and the command is pasted into the shell of its administrator.
@@ -30,10 +26,6 @@ func TestNoValueEntersACommandOfAnotherProgramUnquoted(t *testing.T) {
 	t.Parallel()
 
 	for _, path := range listSources(t, "cmd/provision", "provisioner", "internal", "inventory", "bmc", "pxe") {
-		if slices.Contains(unquotedFiles, path) {
-			continue
-		}
-
 		files := token.NewFileSet()
 		file, err := parser.ParseFile(files, filepath.Join(repositoryRoot, path), nil, parser.SkipObjectResolution)
 		if err != nil {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
-	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // commands writes the command lines that the pages propose. Its value is the flags that lead to this daemon.
@@ -27,16 +26,15 @@ func (c commands) console(cluster, node string) string {
 	return advice.Console.Of(cluster, node).With("--open").With(c...).String()
 }
 
-// complete adds the flags to the commands of a condition. A rotation from git gets none, because it runs in the operator's clone.
-func (c commands) complete(plain web.Condition) web.Condition {
-	whole := plain.Via(c...)
-	for i, b := range plain.Blockers {
-		if plain.Commit != "" && advice.Runs(b.Command, advice.Rotate) {
-			whole.Blockers[i].Command = b.Command
-			whole.Next = whole.Blockers[0].Command
-		}
+// formatStep adds the flags to the command of a step. One that edits an inventory in git gets none, because it runs in the
+// operator's clone.
+func (c commands) formatStep(step advice.Step, isFromGit bool) string {
+	editsClone := step.Runs(advice.Rotate) || step.Runs(advice.Discover) || step.Runs(advice.ClusterInit)
+	if isFromGit && editsClone {
+		return step.String()
 	}
-	return whole
+
+	return step.Via(c...).String()
 }
 
 // completeInline adds the flags to the commands in a sentence. One that names no cluster is only mentioned, and those

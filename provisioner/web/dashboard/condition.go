@@ -8,6 +8,8 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/internal/cluster/condition"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -23,15 +25,50 @@ func readConditions(ctx context.Context, c controller, clusters []string, now ti
 // clusterCondition is a condition whose commands lead to this daemon.
 type clusterCondition struct {
 	web.Condition
+	Sections []section
 	// MayResume shows the button.
 	MayResume bool
 }
 
-func (s *snapshot) condition(cluster string, c commands) clusterCondition {
-	if i := slices.IndexFunc(s.conditions, func(c web.Condition) bool { return c.Cluster == cluster }); i >= 0 {
-		return clusterCondition{Condition: c.complete(s.conditions[i])}
+// section is a blocker with the commands of its entries.
+type section struct {
+	condition.Section
+	Entries []entry
+}
+
+type entry struct {
+	condition.Entry
+	Command string
+}
+
+// Key returns the id of the element that folds the raw error away.
+func (s section) Key() string { return elementID("e", s.Title) }
+
+func arrangeSections(one web.Condition, c commands) (sections []section) {
+	for _, arranged := range condition.Arrange(one) {
+		s := section{Section: arranged}
+		for _, e := range arranged.Entries {
+			s.Entries = append(s.Entries, entry{e, c.formatStep(e.Step, one.Commit != "")})
+		}
+
+		sections = append(sections, s)
 	}
-	return clusterCondition{Condition: web.Condition{Cluster: cluster, Status: web.ConditionUnknown}}
+
+	return sections
+}
+
+func (s *snapshot) findCondition(cluster string) web.Condition {
+	if i := slices.IndexFunc(s.conditions, func(c web.Condition) bool { return c.Cluster == cluster }); i >= 0 {
+		return s.conditions[i]
+	}
+
+	return web.Condition{Cluster: cluster, Status: web.ConditionUnknown}
+}
+
+func (s *snapshot) condition(cluster string, c commands) clusterCondition {
+	one := s.findCondition(cluster)
+
+	return clusterCondition{Condition: one, Sections: arrangeSections(one, c)}
 }
 
 var conditionGroups = map[web.ConditionStatus]group{
@@ -51,26 +88,34 @@ func (c clusterCondition) DaemonWork() []string { return backlog.DescribeDaemonW
 var blockerKinds = map[string]needKind{
 	web.BlockerRestore: needStopped, web.BlockerRejected: needRefused, web.BlockerRemoval: needStopped, web.BlockerRolloutFailed: needStopped,
 	web.BlockerRolloutStopped: needStopped, web.BlockerSuspended: needSuspended, web.BlockerRolloutBlocked: needBlocked,
-	web.BlockerRotation: needPerson, web.BlockerInstallStopped: needStopped,
+	web.BlockerUnhealthy: needDown, web.BlockerStaleEtcd: needDown, web.BlockerRotation: needPerson, web.BlockerInstallStopped: needStopped,
 	web.BlockerCordoned: needWarning, web.BlockerBackup: needBackup, web.BlockerSettings: needWarning, web.BlockerUnmanaged: needWarning,
+}
+
+// causeKinds has the causes whose need is not that of their blocker.
+var causeKinds = map[diagnosis.Cause]needKind{
+	diagnosis.HealthRule: needDegraded, diagnosis.NoQuorum: needDegraded, diagnosis.TalosUnreachable: needDegraded,
+	diagnosis.NoNetwork: needUnprobed, diagnosis.NotInstalled: needPerson, diagnosis.SourceUnreachable: needWarning,
 }
 
 func (l *needList) addBlockers(now *snapshot, c commands) {
 	for _, one := range now.conditions {
-		for _, b := range c.complete(one).Blockers {
-			kind, listed := blockerKinds[b.Code]
-			if b.Reason == backlog.KindInstall && b.Code == web.BlockerOutOfSync { // no row of a node has it
-				kind = needPerson
-				listed = true
-			}
-			if !listed || b.Reason == string(upgrade.CodeHeld) { // a hold has its own row
+		for i, s := range condition.Arrange(one) {
+			kind := cmp.Or(causeKinds[s.Cause], blockerKinds[s.Code])
+			hasOwnRow := s.Reason == string(upgrade.CodeHeld) || s.Cause == diagnosis.InstallFailed // that of the hold, or of the failed nodes
+			if kind == (needKind{}) || hasOwnRow {
 				continue
 			}
-			n := need{Kind: kind, Cause: b.Message, Remedy: b.Hint, Since: b.Since, Places: []place{{Cluster: one.Cluster, Nodes: b.Nodes, Command: b.Command}}, alike: b.Hint}
-			if b.Code == web.BlockerRejected {
+			where := place{Cluster: one.Cluster, Nodes: s.Nodes, Command: c.formatStep(s.Step, one.Commit != ""), IsLater: i > 0}
+			n := need{Kind: kind, Cause: s.Title, Facts: s.Facts, Steps: advice.BreakLines(s.Step.Text), Since: s.Since, Places: []place{where}, alike: s.Step.Text}
+			n.comesFirst = i == 0 && len(one.Blockers) > 1
+			switch {
+			case s.Code == web.BlockerRejected:
 				n.Link, n.More = "/inventory", "Show the errors"
-			} else if b.Run != "" {
-				n.Link, n.More = runURL(b.Run), "Its nodes"
+			case s.Run != "":
+				n.Link, n.More = runURL(s.Run), "Its nodes"
+			case len(s.Instead) > 0 || s.Raw != "":
+				n.Link, n.More = clusterURL(one.Cluster), "Details and alternatives"
 			}
 			l.add(n)
 		}

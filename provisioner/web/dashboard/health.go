@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/condition"
 	"github.com/talos-provision/provision/internal/cluster/probe"
-	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -95,19 +95,16 @@ func (s *snapshot) seeStatuses(statuses []web.NodeStatus) {
 	}
 }
 
-// healthNeed returns the need that follows from the health of a member, or the zero need. A hold silences it.
-func (n nodeRow) healthNeed() need {
+// healthNeed returns the need of a member whose health no blocker explains, or the zero need. A hold silences it.
+func (n nodeRow) healthNeed(c web.Condition) need {
 	h := n.Health
 	kind := map[lifecycle.Health]needKind{lifecycle.Down: needDown, lifecycle.Degraded: needDegraded, lifecycle.HealthUnknown: needUnprobed}[h.Status]
-	if kind == (needKind{}) || !h.Member || h.Hint == "" || n.Hold != nil {
+	if kind == (needKind{}) || !h.Member || h.Hint == "" || n.Hold != nil || condition.ExplainsHealth(c) && !h.Restoring {
 		return need{}
 	}
 	wanted := need{Kind: kind, Cause: cmp.Or(probe.Summary(h.Reason), h.Message), Detail: h.Detail, Remedy: h.Hint, Since: h.Since, Places: n.with(action{})}
-	switch {
-	case h.Restoring: // the remedy is a command for one cluster
+	if h.Restoring { // the remedy is a command for one cluster
 		wanted.alike = n.Cluster
-	case h.Status == lifecycle.Down && strings.EqualFold(h.Power, "off") && probe.MayPowerOn(h):
-		wanted.Places = n.with(action{verb: advice.PowerOn})
 	}
 	return wanted
 }

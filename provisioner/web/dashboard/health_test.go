@@ -30,7 +30,7 @@ func TestAMemberThatIsDownIsTheFirstNeedUnlessItIsHeld(t *testing.T) {
 	p := serve(t, data, nil)
 	_, needs, _ := strings.Cut(p.get("/"), `<ul id="needs"`)
 	first, _, _ := strings.Cut(needs, "</li>")
-	if said := words(first); !strings.Contains(said, "Down powered off") || !strings.HasSuffix(said, "provision bmc power on --cluster prod --node n1 Copy") {
+	if said := words(first); !strings.Contains(said, "Down n1 is powered off") || !strings.HasSuffix(said, "provision bmc power on --cluster prod --node n1 Copy") {
 		t.Errorf("the first need is: %s", said)
 	}
 	if got := found(`data-is="Power">(.*?)</td>`, p.get("/nodes?show=down")); !cmp.Equal(got, []string{"off", "off"}) {
@@ -134,11 +134,12 @@ func TestTheFirstPageHasTheVerdictOnAClusterAndWhatNoNodeShows(t *testing.T) {
 		Cluster: "prod", Status: web.ClusterUnhealthy, Etcd: []web.EtcdSize{{Node: "n1", Size: 1800 << 20, InUse: 1 << 30, Quota: 2 << 30}},
 		Findings: []web.HealthIssue{
 			crowded("n1"), crowded("n2"),
-			{Code: "node-not-ready", Status: web.ClusterUnhealthy, Node: "n3", Text: "its own row has this"},
+			{Code: "node-not-ready", Status: web.ClusterUnhealthy, Node: "n3", Text: "it is not Ready"},
 			{Code: "etcd-members", Status: web.ClusterUnhealthy, Text: "a member too many", Hint: "remove it"},
 		},
 	}}
 	p := serve(t, data, nil)
-	p.needs([]string{"Not healthy a member too many", "Warning n1: nearly full"}, nil)
-	p.says("/", "Unhealthy · etcd 1.8 GiB of 2.0 GiB (1.0 GiB in use)", "remove it", "provision cluster defrag prod")
+	p.needs([]string{"Degraded n3: it is not Ready", "Degraded a member too many", "Warning n1: nearly full"},
+		[]string{"provision cluster health prod", "provision cluster health prod"})
+	p.says("/", "Unhealthy", "etcd 1.8 GiB of 2.0 GiB (1.0 GiB in use)", "remove it", "provision cluster defrag prod")
 }

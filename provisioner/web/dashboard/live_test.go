@@ -95,6 +95,7 @@ func TestEachPageIsFollowed(t *testing.T) {
 	}
 	p.control.Change(func(d *dashboardtest.Data) {
 		d.Nodes[0].State, d.Nodes[0].Error, d.Nodes[0].Cause = "Failed", "it burns", "power"
+		d.Nodes[0].Since = moment
 		d.Runs[0].States, d.Runs[0].Finished = map[string]int{"Failed": 6}, moment
 		d.Unknown, d.Collisions, d.Inventory.Nodes = d.Unknown[:1], d.Collisions[:1], 77
 		d.Upgrades[0].Nodes = []web.UpgradeNode{{Node: "node-02", State: "Rebooting"}}

@@ -53,12 +53,16 @@ var needKinds = []needKind{
 type need struct {
 	Kind           needKind
 	Cause          string
-	Detail, Remedy string    // of its first node
-	Since          time.Time // of its first node; may be zero
-	Link, More     string    // URL and text of a link
-	Places         []place
+	Detail, Remedy string // of its first node
+	// Facts and Steps are the lines of a blocker, which has neither Detail nor Remedy.
+	Facts, Steps []string
+	Since        time.Time // of its first node; may be zero
+	Link, More   string    // URL and text of a link
+	Places       []place
 	// alike tells needs with the same cause apart, if they have different remedies.
 	alike string
+	// comesFirst means that other blockers of its cluster wait for it, however urgent they are.
+	comesFirst bool
 }
 
 // place is the nodes of a need that one command reaches.
@@ -68,6 +72,8 @@ type place struct {
 	Command string
 	// Busy means that the command must wait for the end of the cluster's run.
 	Busy bool
+	// IsLater means that another blocker of the cluster comes first.
+	IsLater bool
 	// action is the command for the nodes. Without one, Command is used as it is.
 	action action
 }
@@ -140,7 +146,11 @@ func needsOf(now *snapshot, c commands) []need {
 			all = append(all, need{Kind: kind, Cause: plural(shown.Rest, "other cause"), Link: kind.URL, More: "Show all"})
 		}
 	}
-	return all
+
+	isFirst := func(n need) bool { return n.comesFirst }
+	first := slices.DeleteFunc(slices.Clone(all), func(n need) bool { return !n.comesFirst })
+
+	return append(first, slices.DeleteFunc(all, isFirst)...)
 }
 
 // withCommands writes the commands, once all nodes of the places are known.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/cluster/condition"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -14,7 +15,13 @@ import (
 // addNodes adds what each node needs.
 func (l *needList) addNodes(now *snapshot) {
 	for _, n := range now.nodes {
-		for _, wanted := range []need{n.healthNeed(), n.holdNeed(), n.stateNeed(now)} {
+		c := now.findCondition(n.Cluster)
+		needs := []need{n.healthNeed(c), n.holdNeed()}
+		_, hasCause := condition.FindCause(c, n.Node)
+		if !hasCause && !condition.IsOvercome(*n.record(), n.Health, c) { // otherwise the advice of its last job is outdated
+			needs = append(needs, n.stateNeed(now))
+		}
+		for _, wanted := range needs {
 			if wanted.Cause != "" {
 				wanted.alike += n.gist(wanted.Remedy)
 				l.add(wanted)

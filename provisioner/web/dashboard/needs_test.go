@@ -133,7 +133,7 @@ func TestASuspensionIsShownWithItsCauseAndTheCommandThatResumes(t *testing.T) {
 	data.Suspensions = []web.Suspension{{Cluster: "prod", Cause: store.SuspendedByRequest, By: "alice", Reason: "new switches", Since: moment}}
 	p := serve(t, data, nil)
 	p.needs([]string{"Suspended prod is suspended on request (alice): new switches first seen 0 s ago"}, []string{"provision resume --cluster prod"})
-	p.says("/clusters/prod", "Suspended", "new switches", "Next provision resume --cluster prod")
+	p.says("/clusters/prod", "Suspended", "new switches", "next provision resume --cluster prod")
 }
 
 // blockedBy returns the comparison that a daemon makes of a plan with a finding.
@@ -152,7 +152,7 @@ func TestABlockedRolloutIsOneRowWithItsRemedy(t *testing.T) {
 	data.Upgrades = []web.UpgradeInfo{{Cluster: "prod", Waits: "the end of this problem: " + problem, Blocked: problem, Obstacles: data.Comparisons[0].Rollouts[0].Findings}}
 	data.Health = []web.Check{{Name: "upgrade of prod", OK: true, Warns: true, What: problem}}
 	p := serve(t, data, nil)
-	p.needs([]string{"Blocked the upgrade is blocked: n4: it does not answer (twice)"}, []string{"provision upgrade --cluster prod --stops"})
+	p.needs([]string{"Blocked the upgrade is blocked"}, []string{"provision upgrade --cluster prod --stops"})
 	if said := p.says("/", "n4: it does not answer (twice) What to do: "+f.Hint[:10]); strings.Count(said, "does not answer") != 1 {
 		t.Errorf("the problem is told more than once: %s", said)
 	}
@@ -171,7 +171,7 @@ func TestI24EveryPageOfAFailedRolloutHasTheSameCommand(t *testing.T) {
 		if got := found(proposals, p.get("/")); !cmp.Equal(got, []string{resume, resume}) {
 			t.Errorf("%q: the failure and the cordon have the commands %q", kind, got)
 		}
-		p.says("/clusters/prod", "n1: cordoned by provision", "Next "+resume)
+		p.says("/clusters/prod", "n1: cordoned by provision", "next "+resume)
 		p.says("/nodes/prod/n1", resume)
 	}
 }

@@ -19,8 +19,8 @@ type nodeData struct {
 	Viewer   Viewer
 	// Console opens the console of the machine, and Command is what to do about the node's state. Each may be empty.
 	Console, Command string
-	// Cure is what to do about the node's health. It may be empty.
-	Cure string
+	// Diagnosis says why its machine does not work. It is nil if the cluster's condition has no such cause.
+	Diagnosis *section
 	// Kinds has the kinds of jobs, by their IDs.
 	Kinds map[string]string
 }
@@ -69,11 +69,12 @@ func (d *nodeData) addCommands(now *snapshot, c commands) {
 	if d.Row.listed().BMC != "" {
 		d.Console = c.console(d.Cluster, d.Node)
 	}
-	if places := d.Row.healthNeed().withCommands(now, c).Places; len(places) > 0 {
-		d.Cure = places[0].Command
-	}
-	if u := d.Row.Rollout; u != nil && u.IsStopped() {
-		d.Command = now.condition(d.Cluster, c).Next
+	whole := now.condition(d.Cluster, c)
+	isCause := func(s section) bool { return s.Cause.IsOfMachines() && slices.Contains(s.Nodes, d.Node) }
+	if i := slices.IndexFunc(whole.Sections, isCause); i >= 0 {
+		d.Diagnosis = &whole.Sections[i]
+	} else if u := d.Row.Rollout; u != nil && u.IsStopped() && len(whole.Sections) > 0 {
+		d.Command = c.formatStep(whole.Sections[0].Step, whole.Commit != "")
 	} else if places := d.Row.stateNeed(now).withCommands(now, c).Places; len(places) > 0 {
 		d.Command = places[0].Command
 	}

@@ -15,7 +15,7 @@ type clusterRow struct {
 	Name      string
 	Bar       bar
 	Condition clusterCondition
-	Verdict   clusterVerdict
+	Etcd      string
 	Drift     drift
 	Backup    web.BackupStatus
 	Install   int      // nodes that are still to be installed
@@ -50,7 +50,7 @@ func clusterRows(now *snapshot) []clusterRow {
 	rows, active := make([]clusterRow, 0, len(now.clusters)), activeRuns(now)
 	nodes := now.nodes // of this cluster and the following ones
 	for _, name := range now.clusters {
-		c, count := clusterRow{Name: name, Condition: now.condition(name, nil), Verdict: now.verdict(name), Drift: driftOf(now, name, ""), Backup: now.backup(name)}, 0
+		c, count := clusterRow{Name: name, Condition: now.condition(name, nil), Etcd: now.describeEtcd(name), Drift: driftOf(now, name, ""), Backup: now.backup(name)}, 0
 		for ; count < len(nodes) && nodes[count].Cluster == name; count++ {
 			if nodes[count].toInstall() {
 				c.Install++

@@ -29,7 +29,7 @@ func isResumable(c web.Condition) bool {
 	}
 	next := c.Blockers[0]
 	writesDisks := next.Code == web.BlockerInstallStopped || next.Code == web.BlockerRemoval || next.Reason == record.KindWipe
-	return advice.Runs(c.Next, advice.Resume) && !writesDisks
+	return next.Step.Runs(advice.Resume) && !writesDisks
 }
 
 // resumePlan is what the button would do.

@@ -1,0 +1,149 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/talos-provision/provision/internal/cluster/condition"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/util/dialonce"
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// diagnosedReport is the result of `cluster health`.
+type diagnosedReport struct {
+	health.Report
+
+	// Condition is nil if nothing needs an operator.
+	Condition *web.Condition `json:"condition,omitempty"`
+}
+
+// diagnoseReport adds the condition that every other view shows. The verdict stands without it, as on a laptop without a state.
+func (s *session) diagnoseReport(ctx context.Context, report health.Report) diagnosedReport {
+	result := diagnosedReport{Report: report}
+	if report.Healthy && s.picks() {
+		return result
+	}
+
+	n := need{duty: daemon.Plans, stateOptional: true, read: func() error { return s.readNodes("") }}
+	if report.Healthy && len(report.Removed) == 0 && !s.hasStoredBlockers(ctx) {
+		return result
+	}
+
+	err := s.withDaemon(dialonce.Remember(ctx), n, func(ctx context.Context, d client) (err error) {
+		if d.own() { // a serving daemon has its own comparison
+			s.meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() { _, err = d.Compare(ctx, report.Cluster) })
+		}
+		if err == nil {
+			result.Condition, err = s.diagnose(ctx, d, report.Cluster)
+		}
+
+		return err
+	})
+	if err != nil {
+		s.log.Info("the cluster was not diagnosed", "error", err)
+	}
+
+	return result.withStepsAsHints()
+}
+
+// hasStoredBlockers spares a healthy cluster a second probe.
+func (s *session) hasStoredBlockers(ctx context.Context) (found bool) {
+	_ = s.withDaemon(ctx, optionalState, func(ctx context.Context, d client) error { // recallMachines has logged its error
+		c, err := s.condition(ctx, d, s.flags.cluster)
+		found = c != nil && len(c.Blockers) > 0
+
+		return err
+	})
+
+	return found
+}
+
+// withStepsAsHints gives programs the diagnosis in the field that they know.
+func (r diagnosedReport) withStepsAsHints() diagnosedReport {
+	isChanging := r.Condition != nil && r.Condition.Running != "" && !r.Healthy
+	if r.Condition == nil || len(r.Condition.Blockers) == 0 && !isChanging {
+		r.Condition = nil
+
+		return r
+	}
+
+	r.Findings = slices.Clone(r.Findings)
+	for i, f := range r.Findings {
+		if b, found := condition.FindCause(*r.Condition, f.Node); found && f.Status != health.Healthy {
+			r.Findings[i].Hint = condition.WriteHint(b)
+		}
+	}
+
+	return r
+}
+
+// omitExplained returns the report without the remedies that its condition has or outdates.
+func (r diagnosedReport) omitExplained() health.Report {
+	report := r.Report
+	if r.Condition == nil {
+		return report
+	}
+
+	if r.hasCause(diagnosis.Unmanaged) {
+		report.Unmanaged = nil
+	}
+	if r.hasCause(diagnosis.FileLeft) {
+		report.Removed = nil
+	}
+
+	report.Findings = slices.Clone(report.Findings)
+	for i, f := range report.Findings {
+		isExplained := f.Status != health.Healthy && f.Code != "health" && condition.ExplainsHealth(*r.Condition)
+		isOfJob := r.Condition.Status == web.ConditionProgressing && (f.Status != health.Healthy || f.Code == verdict.Cordoned)
+		if isExplained || isOfJob {
+			report.Findings[i].Hint = ""
+		}
+	}
+
+	return report
+}
+
+// listNodes says that a machine is off, in place of the error of a connection, which can only guess.
+func (r diagnosedReport) listNodes() []health.Node {
+	nodes := slices.Clone(r.Nodes)
+
+	for i, n := range nodes {
+		b, _ := condition.FindCause(*cmp.Or(r.Condition, &web.Condition{}), n.Node)
+		if b.Cause == diagnosis.PoweredOff {
+			nodes[i].Problems = []string{"powered off"}
+		}
+	}
+
+	return nodes
+}
+
+func (r diagnosedReport) hasCause(cause diagnosis.Cause) bool {
+	return r.Condition != nil && slices.ContainsFunc(r.Condition.Blockers, func(b web.Blocker) bool { return b.Cause == cause })
+}
+
+// isPlannedRepair reports whether only nodes on hold are unhealthy.
+func (r diagnosedReport) isPlannedRepair() bool {
+	return r.Status == health.Unhealthy && r.hasCause(diagnosis.OnHold) && !r.Condition.Has(web.BlockerUnhealthy)
+}
+
+// findRejectingDaemon returns a daemon that has rejected its newest inventory, or nil. The caller closes it.
+func (s *session) findRejectingDaemon(ctx context.Context) *web.Client {
+	remote, err := s.findDaemon(ctx, &s.config)
+	if err != nil || remote == nil {
+		return nil
+	}
+
+	info, err := remote.Inventory(ctx)
+	if err != nil || condition.RefuseRejected(info) == nil {
+		remote.Close()
+
+		return nil
+	}
+
+	return remote
+}

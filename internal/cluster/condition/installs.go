@@ -1,0 +1,112 @@
+package condition
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// This file has the installations that have failed, which a plain retry would only repeat.
+
+// passingCauses end by themselves, or have a cause of their own in the diagnosis.
+var passingCauses = []install.Cause{"", install.CauseHeld, install.CauseTooManyFailures, install.CauseStaleEtcd}
+
+// findFailure returns the record of a node whose last installation has given it up, or the zero value.
+func (f Facts) findFailure(node string) store.Node {
+	return first(f.Failures, func(n store.Node) bool {
+		return n.Name == node && !slices.Contains(passingCauses, install.Cause(n.Cause))
+	})
+}
+
+// explainFailure puts the stored remedy before the step that retries the nodes of a blocker, if one of them has failed.
+func (f Facts) explainFailure(b web.Blocker) web.Blocker {
+	failed := slices.DeleteFunc(slices.Clone(b.Nodes), func(name string) bool {
+		return f.findFailure(name).Name == "" || f.isExplained(name)
+	})
+	if len(failed) == 0 {
+		return b
+	}
+
+	n := f.findFailure(failed[0])
+	failed = slices.DeleteFunc(failed, func(name string) bool { return f.findFailure(name).Cause != n.Cause })
+
+	b.Cause = diagnosis.InstallFailed
+	b.Summary = "the installation of " + wording.FoldNames(failed) + " is unfinished: " + n.Cause
+	b.Detail = cmp.Or(n.Error, n.Message)
+	if line, _, hasTable := strings.Cut(b.Detail, "\n"); hasTable {
+		b.Detail = line + " ... (" + advice.Describe.Of(f.Cluster, n.Name).Inline() + ")"
+	}
+	b.Step = b.Step.After(cmp.Or(n.Hint, "remove that cause"))
+	b.Instead = slices.Concat(f.offerOtherVersion(), diagnosis.OfferDeadRemoval(f.machineFacts, failed), b.Instead)
+
+	return b
+}
+
+// offerOtherVersion is for a version that the running nodes have not proven yet.
+func (f Facts) offerOtherVersion() []advice.Step {
+	r := first(f.rollouts(), func(r web.Rollout) bool { return rollout.Of(r.Kind).Version == rollout.TalosVersion })
+	if r.Target == "" {
+		return nil
+	}
+
+	revert := advice.ByHand("revert or correct talosVersion or the schematic in the inventory")
+
+	return []advice.Step{revert.If("if Talos " + r.Target + " is the cause")}
+}
+
+// hasNeverWorked reports whether a node has got a config from an installation that has failed since, or has ended before etcd began.
+func (f Facts) hasNeverWorked(n web.NodeStatus) bool {
+	isFailingAndOn := n.Health.Status.Failing() && n.Health.Power != string(bmc.Off)
+
+	return isFailingAndOn && n.Health.Machine.NeverReady && (f.findFailure(n.Node).Name != "" || f.awaitsBootstrap())
+}
+
+func (f Facts) awaitsBootstrap() bool {
+	hasServed := func(n web.NodeStatus) bool {
+		return n.Health.Member && n.Health.Machine.ControlPlane && !n.Health.Machine.NeverReady
+	}
+
+	return f.Health.Quorum == diagnosis.QuorumLost && !slices.ContainsFunc(f.Nodes, hasServed)
+}
+
+// failedInstallations returns those that are no open jobs: that of a daemon, and one that has ended at an earlier stage.
+func failedInstallations(f Facts) []web.Blocker {
+	b := web.Blocker{Reason: record.KindInstall}
+
+	for _, n := range f.Nodes {
+		if n.Health.Member && f.hasNeverWorked(n) && !f.isExplained(n.Node) && !f.isInOpenJob(n.Node) {
+			b.Nodes = append(b.Nodes, n.Node)
+			b.Since = f.findFailure(n.Node).Since
+		}
+	}
+
+	if len(b.Nodes) == 0 || f.isBusy() {
+		return nil
+	}
+
+	b.Cause = diagnosis.NotInstalled
+	b.Summary = wording.FoldNames(b.Nodes) + ": installed, but never Ready"
+	b.Step = advice.Install.Of(f.Cluster, b.Nodes...).Run()
+
+	return []web.Blocker{f.explainFailure(b)}
+}
+
+// IsOvercome reports whether the failure of a node's last installation has nothing to say any more, because the node is healthy,
+// and no job is left for it.
+func IsOvercome(n store.Node, h web.NodeHealth, c web.Condition) bool {
+	isProbed := n.Cause != "" && install.Cause(n.Cause) != install.CauseWorkloads // no probe looks at those
+	isLeft := slices.ContainsFunc(c.Blockers, func(b web.Blocker) bool { return slices.Contains(b.Nodes, n.Name) })
+
+	return isProbed && !isLeft && h.Status == lifecycle.Healthy && h.Checked.After(n.Since)
+}

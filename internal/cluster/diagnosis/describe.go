@@ -1,0 +1,287 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/wording"
+)
+
+// describers word each cause of Diagnose, and choose its steps.
+var describers = map[Cause]func(examination, []Node) Diagnosis{
+	HoldBlocksQuorum: examination.describeHold,
+	PoweredOff:       examination.describePoweredOff,
+	Starting:         examination.describeStarting,
+	NoNetwork:        examination.describeNoNetwork,
+	UpgradeNotBooted: examination.describeUpgradeNotBooted,
+	NoPowerState:     examination.describeNoPowerState,
+	NoResponse:       examination.describeNoResponse,
+	TalosUnreachable: examination.describeTalosUnreachable,
+	NoQuorum:         examination.describeNoQuorum,
+	StaleEtcd:        examination.describeStaleEtcd,
+	Wiped:            examination.describeWiped,
+	NoConfig:         examination.describeNoConfig,
+	NewHardware:      examination.describeNewHardware,
+	OtherMachine:     examination.describeOtherMachine,
+	HoldBlocksJob:    examination.describeHold,
+	OnHold:           examination.describeHold,
+}
+
+func (e examination) describe(cause Cause, nodes []Node) Diagnosis {
+	d := describers[cause](e, nodes)
+	d.Cause = cause
+	d.Nodes = listNames(nodes)
+
+	for _, n := range nodes {
+		if d.Since.IsZero() || !n.Since.IsZero() && n.Since.Before(d.Since) {
+			d.Since = n.Since
+		}
+		if d.Seen.IsZero() || !n.Seen.IsZero() && n.Seen.Before(d.Seen) {
+			d.Seen = n.Seen
+		}
+	}
+
+	d.Evidence = append(d.Evidence, e.describeEffects(nodes)...)
+
+	return d
+}
+
+// describeEffects says what the nodes mean for etcd and for the open job.
+func (e examination) describeEffects(nodes []Node) (sentences []string) {
+	if slices.ContainsFunc(nodes, Node.isMissingMember) && nodes[0].Reach != Isolated {
+		text := fmt.Sprintf("etcd has %d of %d members", e.planes.all-e.planes.down, e.planes.all)
+		if e.Quorum == QuorumLost {
+			text += ", and no quorum"
+		}
+
+		sentences = append(sentences, text+".")
+	}
+
+	if e.Waiting != "" && slices.ContainsFunc(nodes, func(n Node) bool { return n.Job != NoJob }) {
+		sentences = append(sentences, "This holds up "+e.Waiting+".")
+	}
+
+	return sentences
+}
+
+func (e examination) describeHold(nodes []Node) Diagnosis {
+	hold := nodes[0].Hold
+	d := Diagnosis{Summary: say(nodes, "is on hold", "are on hold")}
+
+	if slices.ContainsFunc(nodes, Node.isDown) {
+		d.Summary = say(nodes, "is on hold, and down", "are on hold, and down")
+	}
+
+	text := cmp.Or(hold.By, "An operator") + " has put " + nodes[0].Name + " on hold"
+	d.Evidence = []string{strings.TrimSuffix(text+": "+hold.Reason, ": ") + "."}
+	d.Next = ReleaseNodes(e.Cluster, listNames(nodes))
+
+	mayBeSwapped := func(n Node) bool { return n.isSilent() && n.BMC != "" }
+	d.Instead = offer(nodes, mayBeSwapped, "has a new mainboard or NIC, or is another server", e.discover)
+
+	return d
+}
+
+func (e examination) describePoweredOff(nodes []Node) Diagnosis {
+	return Diagnosis{
+		Summary:  say(nodes, "is powered off", "are powered off"),
+		Evidence: []string{choose(nodes, "Its BMC reports that.", "Their BMCs report that.")},
+		Next:     advice.PowerOn.Of(e.Cluster, listNames(nodes)...).Run(),
+		Instead:  slices.Concat(e.offerHold(nodes), e.offerDeadRemoval(nodes)),
+	}
+}
+
+func (e examination) describeStarting(nodes []Node) Diagnosis {
+	console := e.openConsole(nodes).If("if that takes longer than a boot")
+
+	return Diagnosis{
+		Summary:  say(nodes, "is starting", "are starting"),
+		Evidence: []string{"The power came on a short time ago, and Talos does not respond yet."},
+		Next:     e.awaitHealth(),
+		Instead:  append([]advice.Step{console}, e.offerRepairs(nodes)...),
+	}
+}
+
+func (e examination) describeNoNetwork(nodes []Node) Diagnosis {
+	d := Diagnosis{Summary: "no node of the site responds", Next: e.checkAgain("check this host's network, and then the site's power")}
+
+	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Power == On }) {
+		d.Evidence = []string{"BMCs respond, and report the power as on."}
+		d.Next = e.checkAgain("unless the nodes are still booting, check their switch and this host's route to them")
+	}
+
+	return d
+}
+
+func (e examination) describeUpgradeNotBooted(nodes []Node) Diagnosis {
+	n := nodes[0]
+	state := "It is powered on, and Talos does not respond."
+	if n.Reach == Maintenance {
+		state = "It is in maintenance mode."
+	}
+
+	d := Diagnosis{
+		Summary:  n.Name + " has not come back from its upgrade",
+		Evidence: []string{state, "A network boot brings Talos " + n.Fallback + " back, and keeps its data."},
+		Next:     e.bootFallback(n),
+		Instead:  []advice.Step{e.openConsole(nodes).If("to see why it does not boot")},
+	}
+
+	if n.Reach == Maintenance {
+		d.Instead = append(d.Instead, advice.Install.Of(e.Cluster, n.Name).Run().If("if its disk is there, and only its config is lost"))
+	}
+
+	d.Instead = slices.Concat(d.Instead, e.offerReinstall(nodes), e.offerDeadRemoval(nodes))
+
+	return d
+}
+
+func (e examination) describeNoPowerState(nodes []Node) Diagnosis {
+	d := Diagnosis{
+		Summary: say(nodes, "does not respond, and no BMC reports its power", "do not respond, and no BMC reports their power"),
+		Detail:  nodes[0].Detail,
+		Next:    e.checkAgain("check the power of the server, and the network and the password of its BMC"),
+		Instead: slices.Concat(offerBootMenu(nodes), e.offerDeadRemoval(nodes)),
+	}
+
+	if nodes[0].BMC == "" {
+		d.Next = e.checkAgain("check the power, the console and the network of the server")
+	}
+
+	return d
+}
+
+func (e examination) describeNoResponse(nodes []Node) Diagnosis {
+	return Diagnosis{
+		Summary:  say(nodes, "is powered on, but does not respond", "are powered on, but do not respond"),
+		Evidence: []string{"A server that is still booting, hangs, or has lost its network looks like this."},
+		Next:     e.openConsole(nodes),
+		Instead:  e.offerRepairs(nodes),
+	}
+}
+
+func (e examination) describeTalosUnreachable(nodes []Node) Diagnosis {
+	return Diagnosis{
+		Summary:  "the Talos API of " + fold(nodes) + " does not respond",
+		Evidence: []string{"Kubernetes still reports the Node as Ready. It takes a minute to notice a dead one."},
+		Next:     e.checkAgain("if this lasts, check the route and the firewall from this host to port 50000"),
+	}
+}
+
+func (e examination) describeNoQuorum([]Node) Diagnosis {
+	logs := advice.ByHand("check `talosctl logs etcd` on the control planes, and the network between them").If("if it stays so")
+	restore := advice.ByHand("restore etcd: " + wording.ManualURL("backups.md#restore-etcd")).If("if most of them have lost their data")
+
+	return Diagnosis{
+		Summary:  "etcd has no quorum",
+		Evidence: []string{"No control plane reports a leader. After a cold start, the election takes some minutes."},
+		Next:     e.awaitHealth(),
+		Instead:  []advice.Step{logs, restore},
+	}
+}
+
+func (e examination) describeStaleEtcd(nodes []Node) Diagnosis {
+	n := nodes[0]
+	d := Diagnosis{Summary: n.Name + " has stale etcd data", Detail: n.StaleEtcd}
+	d.Next = e.reinstall(nodes).Noting("keep it powered off until it is wiped")
+
+	if e.Quorum == QuorumLost {
+		d.Next = advice.ByHand("keep it powered off, and bring the other control planes back before you reinstall it")
+	}
+
+	return d
+}
+
+func (e examination) describeWiped(nodes []Node) Diagnosis {
+	n := nodes[0]
+	d := Diagnosis{
+		Summary:  n.Name + " was told to wipe its system disk, and has not run since",
+		Evidence: []string{"The reinstallation " + n.WipedBy + " has not finished it."},
+		Next:     e.reinstall(nodes),
+	}
+
+	if !e.acceptsReinstall(n) {
+		d.Next = e.checkAgain("reinstall it once it has a BMC and install: true, and the other control planes are healthy")
+	}
+
+	return d
+}
+
+func (e examination) describeNoConfig(nodes []Node) Diagnosis {
+	d := Diagnosis{
+		Summary:  say(nodes, "is in maintenance mode", "are in maintenance mode"),
+		Evidence: []string{"Talos has found no machine config. An installation sends it again, and keeps the volumes that it finds."},
+		Next:     advice.Install.Of(e.Cluster, listNames(nodes)...).Run(),
+		Instead: offer(nodes, e.acceptsRemoval, "is to leave the cluster", func(n Node) advice.Step {
+			return advice.Remove.Of(e.Cluster, n.Name).Run()
+		}),
+	}
+
+	if slices.ContainsFunc(nodes, func(n Node) bool { return !n.Install }) {
+		d.Next = d.Next.After("set install: true in the inventory")
+	}
+
+	return d
+}
+
+func (e examination) describeNewHardware(nodes []Node) Diagnosis {
+	n := nodes[0]
+	d := Diagnosis{Summary: n.Name + " has other hardware than its file names", Detail: cmp.Or(n.Swapped, n.Detail)}
+
+	switch {
+	case n.BMC == "":
+		d.Next = e.checkAgain("write its new uuid and MACs into its file")
+	case n.Hold != nil:
+		d.Next = e.discover(n)
+	default:
+		d.Next = advice.Hold.Of(e.Cluster, n.Name).With("--reason", "new hardware").Run()
+		d.Next.Text = "after a swap of the server or its mainboard, hold it, so that its file can be updated"
+		d.Instead = []advice.Step{e.discover(n).If("after that"), advice.ByHand("correct bmc.address or the cabling").If("if nothing was swapped")}
+	}
+
+	return d
+}
+
+func (e examination) describeOtherMachine(nodes []Node) Diagnosis {
+	return Diagnosis{
+		Summary: "another machine responds at the address of " + fold(nodes),
+		Detail:  nodes[0].Detail,
+		Next:    e.checkAgain("check the ip and the identity in the inventory"),
+	}
+}
+
+func listNames(nodes []Node) []string {
+	names := make([]string, 0, len(nodes))
+	for _, n := range nodes {
+		names = append(names, n.Name)
+	}
+
+	return names
+}
+
+// fold counts the nodes if their names would fill the line. The command has them all.
+func fold(nodes []Node) string {
+	const longest = 48
+
+	names := wording.FoldNames(listNames(nodes))
+	if len(nodes) > 1 && len(names) > longest {
+		return fmt.Sprintf("%d nodes", len(nodes))
+	}
+
+	return names
+}
+
+func say(nodes []Node, ofOne, ofSeveral string) string {
+	return fold(nodes) + " " + choose(nodes, ofOne, ofSeveral)
+}
+
+func choose(nodes []Node, ofOne, ofSeveral string) string {
+	if len(nodes) == 1 {
+		return ofOne
+	}
+
+	return ofSeveral
+}

@@ -1,0 +1,318 @@
+package diagnosis_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+type node = diagnosis.Node
+
+var (
+	hold = &diagnosis.Hold{By: "alice"}
+
+	healthy     = node{Reach: diagnosis.Healthy, Power: diagnosis.On}
+	unhealthy   = node{Reach: diagnosis.Unhealthy, Power: diagnosis.On}
+	off         = node{Reach: diagnosis.Silent, Power: diagnosis.Off}
+	silent      = node{Reach: diagnosis.Silent, Power: diagnosis.On}
+	maintenance = node{Reach: diagnosis.Maintenance}
+	heldAndDown = node{Reach: diagnosis.Silent, Hold: hold}
+	stale       = node{Reach: diagnosis.Silent, Power: diagnosis.Off, StaleEtcd: "it has missed a restore"}
+
+	// states has every value of each fact that decides about a step.
+	states = []node{
+		healthy, unhealthy, off, silent, maintenance, heldAndDown, stale,
+		{},
+		{Reach: diagnosis.Silent},
+		{Reach: diagnosis.Isolated, Power: diagnosis.On},
+		{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: diagnosis.MachineFacts{Starting: true}},
+		{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: diagnosis.MachineFacts{Heartbeat: true}},
+		{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: diagnosis.MachineFacts{Fallback: "v1.13.9"}},
+		{Reach: diagnosis.Silent, Power: diagnosis.Off, MachineFacts: diagnosis.MachineFacts{WipedBy: "r1"}},
+		{Reach: diagnosis.Silent, Power: diagnosis.Off, Job: diagnosis.Owns},
+		{Reach: diagnosis.Foreign, MachineFacts: diagnosis.MachineFacts{SameName: true}},
+		{Reach: diagnosis.Silent, Power: diagnosis.Off, MachineFacts: diagnosis.MachineFacts{Swapped: "it has another serial"}},
+		{Reach: diagnosis.Foreign, Hold: hold, MachineFacts: diagnosis.MachineFacts{SameName: true}},
+		{Reach: diagnosis.Healthy, Power: diagnosis.On, Hold: hold, Job: diagnosis.Needs},
+	}
+)
+
+func runsEtcd(n node) bool {
+	return n.ControlPlane && n.StaleEtcd == "" && slices.Contains([]diagnosis.Reach{diagnosis.Healthy, diagnosis.Foreign}, n.Reach)
+}
+
+func isVoter(n node) bool { return n.ControlPlane && n.StaleEtcd == "" }
+
+// describeCluster makes the first three nodes control planes, and gives etcd a leader if most of its members run.
+func describeCluster(nodes ...node) diagnosis.Facts {
+	f := diagnosis.Facts{Cluster: "prod", Nodes: nodes, Quorum: diagnosis.QuorumLost}
+	var voters, running int
+
+	for i := range f.Nodes {
+		n := &f.Nodes[i]
+		n.Name = fmt.Sprint("n", i+1)
+		n.ControlPlane = i < 3
+		n.Install = true
+		n.BMC = "bmc-" + n.Name
+
+		if isVoter(*n) {
+			voters++
+		}
+		if runsEtcd(*n) {
+			running++
+		}
+	}
+
+	if 2*running > voters {
+		f.Quorum = diagnosis.QuorumHeld
+	}
+
+	return f
+}
+
+// observeEtcd returns what the guards would find out about the member of a node.
+func observeEtcd(f diagnosis.Facts, n node) observation.Etcd {
+	if !isVoter(n) {
+		return observation.Etcd{Member: observation.No}
+	}
+
+	etcd := verdict.Etcd{Status: map[string]verdict.EtcdStatus{}}
+	leader := uint64(slices.IndexFunc(f.Nodes, runsEtcd) + 1)
+
+	var others []string
+	for i, other := range f.Nodes {
+		if !isVoter(other) {
+			continue
+		}
+
+		id := uint64(i + 1)
+		etcd.Members = append(etcd.Members, talos.Member{ID: id, Hostname: other.Name})
+
+		if other.Name != n.Name {
+			others = append(others, other.Name)
+			etcd.Status[other.Name] = verdict.EtcdStatus{MemberStatus: talos.MemberStatus{MemberID: id, Leader: leader}}
+		}
+		if other.Name != n.Name && !runsEtcd(other) {
+			etcd.Status[other.Name] = verdict.EtcdStatus{Err: errors.New("no answer")}
+		}
+	}
+
+	spare := verdict.SpareOf(others, etcd, func(m talos.Member) bool { return m.Hostname == n.Name }, verdict.MaxRaftLag)
+
+	return observation.Etcd{Member: observation.Yes, Last: len(others) == 0, Left: spare.Left, Findings: spare.Findings}
+}
+
+func observeMachine(f diagnosis.Facts, n node) *observation.Machine {
+	m := &observation.Machine{System: observation.Configured, Role: observation.Worker, Etcd: observeEtcd(f, n)}
+	m.Known.ConfiguredBy = "r0"
+	m.BMC.PowerState = bmc.On
+	m.Conflict = n.Swapped
+
+	if n.ControlPlane {
+		m.Role = observation.ControlPlane
+	}
+	if n.Hold != nil {
+		m.Known.Hold = &store.Hold{}
+	}
+	if n.StaleEtcd != "" {
+		m.Known.Stale = &record.StaleMember{}
+	}
+
+	switch n.Reach {
+	case diagnosis.Silent, diagnosis.Isolated:
+		m.System = observation.Silent
+	case diagnosis.Maintenance:
+		m.System = observation.Maintenance
+	case diagnosis.Foreign:
+		m.Conflict = "it is another machine"
+	default:
+	}
+
+	if n.Power == diagnosis.Off {
+		m.BMC.PowerState = bmc.Off
+	}
+	if n.Power == diagnosis.PowerUnknown && m.System == observation.Silent {
+		m.BMCErr = errors.New("no answer")
+	}
+
+	return m
+}
+
+// findRefusal asks the guards of a command, and returns "" if they accept it.
+func findRefusal(f diagnosis.Facts, c advice.Command, n node) string {
+	var (
+		action  preflight.Action
+		consent preflight.Consent
+	)
+
+	switch {
+	case c.Verb == advice.PowerOn, c.Verb == advice.PowerCycle:
+		action = preflight.Manual | preflight.Start
+	case c.Verb == advice.Remove && (f.Quorum != diagnosis.QuorumHeld || n.Heartbeat):
+		return "the Kubernetes API is down, or reports the Node as Ready"
+	case c.Verb == advice.Remove:
+		action = preflight.Remove
+		consent.Dead = slices.Contains(c.Flags, "--dead")
+	case c.Verb == advice.Upgrade:
+		action = preflight.Reboot
+		consent.Begun = true
+	case c.Verb == advice.Install && slices.Contains(c.Flags, "--reinstall"):
+		action = preflight.Reinstall
+	case c.Verb == advice.Install:
+		action = preflight.Install
+	case c.Verb == advice.Release && n.Hold == nil:
+		return "it is not on hold"
+	default:
+		return ""
+	}
+
+	if _, refusals := preflight.Check(observeMachine(f, n), action, consent); refusals != nil {
+		return refusals[0].Text
+	}
+
+	return ""
+}
+
+func destroysData(s advice.Step) bool {
+	return s.Runs(advice.Remove) || s.Runs(advice.Install) && slices.Contains(s.Command.Flags, "--reinstall")
+}
+
+func checkSteps(t *testing.T, f diagnosis.Facts, d diagnosis.Diagnosis) {
+	t.Helper()
+
+	steps := append([]advice.Step{d.Next}, d.Instead...)
+	for i, step := range steps {
+		if step.Command == nil {
+			continue
+		}
+
+		for _, n := range f.Nodes {
+			if !slices.Contains(step.Command.Nodes, n.Name) {
+				continue
+			}
+			if refusal := findRefusal(f, *step.Command, n); refusal != "" {
+				t.Fatalf("%s offers `%s`, but %s: %+v", d.Cause, step, refusal, f)
+			}
+		}
+
+		if i > 0 && destroysData(steps[i-1]) && !destroysData(step) {
+			t.Fatalf("%s offers `%s` before `%s`", d.Cause, steps[i-1], step)
+		}
+	}
+
+	hasNoDataToKeep := d.Cause == diagnosis.StaleEtcd || d.Cause == diagnosis.Wiped
+	if d.Next.Code == "" || destroysData(d.Next) && !hasNoDataToKeep {
+		t.Fatalf("the next step of %s is %+v", d.Cause, d.Next)
+	}
+}
+
+func TestI24EveryOfferedStepPassesTheGuardsOfItsCommand(t *testing.T) {
+	t.Parallel()
+
+	count := len(states)
+	found := map[diagnosis.Cause]bool{}
+
+	for i := range 2 * count * count * count * count {
+		f := describeCluster(states[i%count], states[i/count%count], states[i/count/count%count], states[i/count/count/count%count])
+		f.Restoring = i >= count*count*count*count
+
+		var named []string
+		for _, d := range diagnosis.Diagnose(f) {
+			checkSteps(t, f, d)
+			found[d.Cause] = true
+			named = append(named, d.Nodes...)
+		}
+
+		if len(slices.Compact(slices.Sorted(slices.Values(named)))) != len(named) {
+			t.Fatalf("a node has two causes: %+v", f)
+		}
+	}
+
+	for _, cause := range diagnosis.Causes() {
+		if cause.IsOfMachines() && cause != diagnosis.OtherMachine && !found[cause] {
+			t.Errorf("no combination has the cause %s", cause)
+		}
+	}
+}
+
+func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
+	t.Parallel()
+
+	type answer struct {
+		Cause   diagnosis.Cause
+		Next    string
+		Instead []advice.Verb
+	}
+
+	for name, c := range map[string]struct {
+		nodes []node
+		want  answer
+	}{
+		"a worker is off": {
+			[]node{healthy, healthy, healthy, off},
+			answer{diagnosis.PoweredOff, "provision bmc power on --cluster prod --node n4", []advice.Verb{advice.Hold, advice.Remove}},
+		},
+		"two control planes are off": {
+			[]node{unhealthy, off, off, healthy},
+			answer{diagnosis.PoweredOff, "provision bmc power on --cluster prod --node 'n[2-3]'", nil},
+		},
+		"a control plane is held for a repair": {
+			[]node{healthy, heldAndDown, healthy, healthy},
+			answer{diagnosis.OnHold, "provision release n2 --cluster prod", []advice.Verb{advice.Discover}},
+		},
+		"a repair does not hide an outage": {
+			[]node{healthy, healthy, off, heldAndDown},
+			answer{diagnosis.PoweredOff, "provision bmc power on --cluster prod --node n3", []advice.Verb{advice.Hold, advice.Remove}},
+		},
+		"only held control planes can bring the quorum back": {
+			[]node{unhealthy, heldAndDown, heldAndDown, off},
+			answer{diagnosis.HoldBlocksQuorum, "provision release 'n[2-3]' --cluster prod", []advice.Verb{advice.Discover}},
+		},
+		"a dead control plane beside a held one": {
+			[]node{unhealthy, silent, heldAndDown, healthy},
+			answer{diagnosis.NoResponse, "provision console n2 --cluster prod", []advice.Verb{advice.PowerCycle, advice.Release}},
+		},
+		"a worker has booted without its disk": {
+			[]node{healthy, healthy, healthy, maintenance},
+			answer{diagnosis.NoConfig, "provision install --cluster prod --node n4", []advice.Verb{advice.Remove}},
+		},
+		"all control planes have lost their disks": {
+			[]node{maintenance, maintenance, maintenance, healthy},
+			answer{diagnosis.NoQuorum, "provision cluster health prod --timeout 10m", nil},
+		},
+		"a control plane that has missed a restore stays off": {
+			[]node{healthy, healthy, stale, healthy},
+			answer{diagnosis.StaleEtcd, "provision install --cluster prod --node n3 --reinstall n3", nil},
+		},
+		"another machine has the address": {
+			[]node{healthy, healthy, healthy, {Reach: diagnosis.Foreign}},
+			answer{diagnosis.OtherMachine, "provision cluster health prod", nil},
+		},
+	} {
+		first := diagnosis.Diagnose(describeCluster(c.nodes...))[0]
+
+		got := answer{Cause: first.Cause, Next: first.Next.String()}
+		for _, step := range first.Instead {
+			if step.Command != nil {
+				got.Instead = append(got.Instead, step.Command.Verb)
+			}
+		}
+
+		if diff := cmp.Diff(c.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}

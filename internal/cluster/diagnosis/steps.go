@@ -1,0 +1,113 @@
+package diagnosis
+
+import (
+	"slices"
+
+	"github.com/talos-provision/provision/internal/util/advice"
+)
+
+// ReleaseNodes returns the step that ends some holds.
+func ReleaseNodes(cluster string, nodes []string) advice.Step {
+	return advice.Release.Of(cluster, nodes...).Run().Noting("wait until the work on the machine is done")
+}
+
+// OfferDeadRemoval returns that alternative for some nodes which a job has given up, if it would be accepted.
+func OfferDeadRemoval(f Facts, names []string) []advice.Step {
+	nodes := slices.DeleteFunc(slices.Clone(f.Nodes), func(n Node) bool { return !slices.Contains(names, n.Name) })
+
+	return examine(f).offerDeadRemoval(nodes)
+}
+
+// OfferReinstall returns that alternative for a control plane whose etcd fails, if the other members can spare it.
+func OfferReinstall(f Facts, name string) []advice.Step {
+	e := examine(f)
+	nodes := slices.DeleteFunc(slices.Clone(f.Nodes), func(n Node) bool { return n.Name != name })
+
+	return offer(nodes, e.acceptsReinstall, "has a corrupt etcd database", func(n Node) advice.Step { return e.reinstall([]Node{n}) })
+}
+
+func (e examination) awaitHealth() advice.Step {
+	return advice.Health.Of(e.Cluster).With("--timeout", "10m").Run().As(advice.StepWait)
+}
+
+func (e examination) checkAgain(work string) advice.Step {
+	return advice.Health.Of(e.Cluster).Run().After(work)
+}
+
+func (e examination) openConsole(nodes []Node) advice.Step {
+	return advice.Console.Of(e.Cluster, nodes[0].Name).Run().As(advice.StepInspect)
+}
+
+func (e examination) bootFallback(n Node) advice.Step {
+	return advice.Upgrade.Of(e.Cluster, n.Name).With("--to", n.Fallback, "--method", "pxe").Run()
+}
+
+func (e examination) discover(n Node) advice.Step {
+	return advice.Discover.Of(e.Cluster).With("--bmc", n.BMC, "--write").Run()
+}
+
+func (e examination) reinstall(nodes []Node) advice.Step {
+	return advice.Install.Of(e.Cluster, nodes[0].Name).With("--reinstall", nodes[0].Name).Run()
+}
+
+// offerRepairs returns the ways on for a server that is on and silent. Those that keep its data come first.
+func (e examination) offerRepairs(nodes []Node) []advice.Step {
+	cycle := offer(nodes, Node.acceptsPowerCycle, "hangs", func(n Node) advice.Step {
+		return advice.PowerCycle.Of(e.Cluster, n.Name).Run()
+	})
+
+	fallback := offer(nodes, e.acceptsNetworkBoot, "cannot boot its new Talos", e.bootFallback)
+	if fallback == nil {
+		fallback = offerBootMenu(nodes)
+	}
+
+	return slices.Concat(cycle, fallback, e.offerReinstall(nodes), e.offerDeadRemoval(nodes))
+}
+
+func offerBootMenu(nodes []Node) []advice.Step {
+	hasFallback := func(n Node) bool { return n.Fallback != "" }
+
+	return offer(nodes, hasFallback, "cannot boot its new Talos", func(n Node) advice.Step {
+		return advice.ByHand("select Talos " + n.Fallback + " in the boot menu of its disk")
+	})
+}
+
+func (e examination) offerReinstall(nodes []Node) []advice.Step {
+	accepts := func(n Node) bool { return e.acceptsReinstall(n) && !n.Heartbeat }
+
+	return offer(nodes, accepts, "has lost its system disk", func(n Node) advice.Step { return e.reinstall([]Node{n}) })
+}
+
+// offerDeadRemoval turns to the held control planes while there is no quorum, which a removal needs.
+func (e examination) offerDeadRemoval(nodes []Node) []advice.Step {
+	held := slices.DeleteFunc(slices.Clone(e.Nodes), func(n Node) bool { return !n.isMissingMember() || n.Hold == nil })
+	if e.Quorum == QuorumLost && len(held) > 0 {
+		return offer(nodes, Node.isMissingMember, "will not come back", func(Node) advice.Step {
+			return ReleaseNodes(e.Cluster, listNames(held)).Noting("etcd needs " + fold(held) + " for its quorum")
+		})
+	}
+
+	return offer(nodes, e.acceptsDeadRemoval, "will not come back", func(n Node) advice.Step {
+		return advice.Remove.Of(e.Cluster, n.Name).With("--dead").Run()
+	})
+}
+
+func (e examination) offerHold(nodes []Node) []advice.Step {
+	if e.Quorum == QuorumLost {
+		return nil
+	}
+
+	hold := advice.Hold.Of(e.Cluster, listNames(nodes)...).With("--reason", "repair")
+
+	return []advice.Step{hold.Run().If(choose(nodes, "if it is off for a repair", "if they are off for a repair"))}
+}
+
+// offer returns an alternative for the first node that it is accepted for. Each machine needs its own decision.
+func offer(nodes []Node, accepts func(Node) bool, predicate string, step func(Node) advice.Step) []advice.Step {
+	i := slices.IndexFunc(nodes, accepts)
+	if i < 0 {
+		return nil
+	}
+
+	return []advice.Step{step(nodes[i]).If("if " + choose(nodes, "it", nodes[i].Name) + " " + predicate)}
+}

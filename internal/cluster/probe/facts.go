@@ -1,0 +1,126 @@
+package probe
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/clusters"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
+	"github.com/talos-provision/provision/internal/cluster/restore"
+	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// This file turns the results of a sweep into the facts of a diagnosis.
+
+func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
+	m := diagnosis.MachineFacts{ControlPlane: n.controlPlane, Install: n.Install, BMC: n.BMC.Address, Starting: power.isStarting()}
+	m.NeverReady = n.known.Installing != nil
+	m.SameName = n.foreign != "" && n.vitals.Kubernetes.Name == n.Name
+
+	if key, agrees, why := identity.Compare([]identity.Facts{n.Facts()}, n.behindBMC); key != "" && !agrees {
+		m.Swapped = why
+	}
+	if object := n.object(); object != nil {
+		m.Heartbeat = object.Ready
+	}
+	if n.known.Fallback != nil {
+		m.Fallback = n.known.Fallback.Version
+	}
+	if n.mayBeWiped() {
+		m.WipedBy = n.record.Run
+	}
+
+	return m
+}
+
+var reaches = map[string]diagnosis.Reach{
+	reasonPoweredOff: diagnosis.Silent, reasonNoAnswer: diagnosis.Silent, reasonTalosSilent: diagnosis.Silent,
+	reasonNoNetwork: diagnosis.Isolated, reasonMaintenance: diagnosis.Maintenance, reasonWrongMachine: diagnosis.Foreign,
+}
+
+var powers = map[string]diagnosis.Power{string(bmc.On): diagnosis.On, string(bmc.Off): diagnosis.Off}
+
+// DescribeNode returns the facts that the health of a member has. hold may be nil.
+func DescribeNode(name string, h web.NodeHealth, hold *store.Hold) diagnosis.Node {
+	n := diagnosis.Node{Name: name, Reach: reaches[h.Reason], Power: powers[h.Power], Detail: h.Detail, MachineFacts: h.Machine}
+	n.ControlPlane = n.ControlPlane || h.Role == "controlplane"
+	n.Since = h.Since
+	n.Seen = cmp.Or(h.PowerSeen, h.Checked)
+
+	switch {
+	case h.Status == lifecycle.Healthy:
+		n.Reach = diagnosis.Healthy
+	case h.Status == lifecycle.Degraded && n.Reach == diagnosis.Unknown:
+		n.Reach = diagnosis.Unhealthy
+	case h.Reason == reasonStaleEtcd:
+		n.StaleEtcd = h.Message
+	}
+
+	if hold != nil && hold.Removed { // only the removal brings it further
+		n.Job = diagnosis.Owns
+	} else if hold != nil {
+		n.Hold = &diagnosis.Hold{By: hold.By, Reason: hold.Reason}
+	}
+
+	return n
+}
+
+// writeDiagnoses puts the diagnosis into the hints of the nodes, which events and older clients show.
+func (p *Prober) writeDiagnoses(c *cluster) {
+	isAiling := func(n *node) bool { return n.health.Member && n.health.Status != lifecycle.Healthy }
+	if !slices.ContainsFunc(c.nodes, isAiling) {
+		return
+	}
+
+	facts := diagnosis.Facts{Cluster: c.name, Quorum: c.findQuorum(), Restoring: p.isRestoreInterrupted(c)}
+	byName := make(map[string]*node, len(c.nodes))
+
+	for _, n := range c.nodes {
+		if !n.health.Member {
+			continue
+		}
+
+		byName[n.Name] = n
+		facts.Nodes = append(facts.Nodes, DescribeNode(n.Name, n.health, n.known.Hold))
+
+		if facts.Restoring && n.controlPlane && n.health.Status.Failing() {
+			n.health.Hint = RestoreHint(c.name)
+			n.health.Restoring = true
+		}
+	}
+
+	for _, d := range diagnosis.Diagnose(facts) {
+		hint := d.Hint()
+		for _, name := range d.Nodes {
+			byName[name].health.Hint = hint
+		}
+	}
+}
+
+// RestoreHint is the hint of a failing control plane while the restore of its cluster is interrupted.
+func RestoreHint(cluster string) string {
+	return "an etcd restore is unfinished: continue it with " + advice.Restore.Of(cluster).Inline()
+}
+
+func (p *Prober) isRestoreInterrupted(c *cluster) bool {
+	isFailing := func(n *node) bool { return n.controlPlane && n.health.Status.Failing() }
+	isWorking := func(n *node) bool { return n.controlPlane && n.working }
+
+	if !slices.ContainsFunc(c.nodes, isFailing) || slices.ContainsFunc(c.nodes, isWorking) {
+		return false
+	}
+
+	registry := clusters.Registry{State: p.Store}
+	for _, n := range p.nodes {
+		registry.Nodes = append(registry.Nodes, n.Node)
+	}
+
+	unfinished, _ := restore.Load(registry, c.name) // an unreadable record must not hide the outage
+
+	return unfinished.Run != ""
+}

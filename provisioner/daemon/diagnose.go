@@ -1,0 +1,77 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"github.com/talos-provision/provision/internal/cluster/probe"
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// probeTimeout has room for a sweep that is under way, and for the requested one.
+const probeTimeout = 45 * time.Second
+
+// Diagnose returns the condition of a cluster after a new probe. If the daemon cannot probe, it returns what it knows.
+func (d *Daemon) Diagnose(ctx context.Context, cluster string) (web.Condition, error) {
+	if g := d.inventory.newestGeneration(); g.Tree != nil && len(nodesIn(g, cluster)) == 0 {
+		return web.Condition{}, web.NotFound("the inventory has no cluster %s", cluster)
+	}
+
+	if err := d.prober.probeNow(ctx, d.leadership, cluster); err != nil {
+		return web.Condition{}, err
+	}
+
+	all, err := d.Conditions(ctx, cluster)
+	if err != nil {
+		return web.Condition{}, err
+	}
+
+	return all[0], nil
+}
+
+// probeNow returns when the newest sweep has begun after the call.
+func (pr *prober) probeNow(ctx context.Context, leadership *siteLeadership, cluster string) error {
+	l, _ := leadership.current()
+	if l == nil || pr.host.probes == nil || pr.inventory.newestGeneration().Tree == nil {
+		return nil
+	}
+
+	bounded, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+
+	if pr.own {
+		return pr.sweepCluster(bounded, l, cluster)
+	}
+
+	request := pr.requests.Add(1)
+	for pr.settings.get().ProbeInterval > 0 {
+		last := l.swept.Load()
+		isAnswered := last != nil && last.requests >= request
+
+		if isAnswered || clock.Sleep(bounded, probePoll/5) != nil {
+			break
+		}
+	}
+
+	return ctx.Err()
+}
+
+// sweepCluster collects the facts of a serving daemon once, for a command. It writes nothing.
+func (pr *prober) sweepCluster(ctx context.Context, l *leading, cluster string) error {
+	g := pr.inventory.newestGeneration()
+	defer g.Pin()()
+
+	p := pr.newProber()
+	p.Publish = func(health map[string]web.NodeHealth, clusters []web.ClusterHealth) {
+		l.swept.Store(&sweep{health: health, clusters: clusters, at: time.Now()})
+		l.sweptOnce.Store(true)
+	}
+	p.Follow(nodesIn(g, cluster), func() probe.Sources { return pr.host.probes.ProbeSources(g) })
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer p.Wait()
+	defer cancel() // a slow BMC's answer would only serve a next sweep
+
+	return p.SweepOnRequest(ctx, DefaultProbeInterval)
+}
