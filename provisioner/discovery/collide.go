@@ -110,8 +110,14 @@ func (d *decider) collide() []Chassis {
 			chassis[i].Serials = append(chassis[i].Serials, Serial{c.Key, c.Value})
 		}
 	}
+	d.refuseAmbiguous(chassis, byLabel)
+	return chassis
+}
+
+// refuseAmbiguous makes a conflict of each machine that nothing tells from the others in its chassis.
+func (d *decider) refuseAmbiguous(chassis []Chassis, byLabel map[string]*Proposal) {
 	for _, c := range chassis {
-		if c.ToldApartBy != "" {
+		if c.ToldApartBy != "" || d.isRepairOfOneBoard(c, byLabel) {
 			continue
 		}
 		for _, name := range c.Nodes {
@@ -121,7 +127,19 @@ func (d *decider) collide() []Chassis {
 			}
 		}
 	}
-	return chassis
+}
+
+// isRepairOfOneBoard reports whether the only queried board of a chassis is that of a held node, at the BMC address in its file.
+// The files of its neighbours may have no more than the shared serial, and their own addresses.
+func (d *decider) isRepairOfOneBoard(c Chassis, byLabel map[string]*Proposal) bool {
+	queried := slices.DeleteFunc(slices.Clone(c.Nodes), func(name string) bool { return byLabel[name] == nil })
+	if len(queried) != 1 {
+		return false
+	}
+
+	p := byLabel[queried[0]]
+
+	return p.Node != nil && !p.attach && d.options.Held[p.Node.ID()]
 }
 
 // tellApart finds the strongest key for which each machine has a value that no other one has.

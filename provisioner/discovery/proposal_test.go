@@ -226,3 +226,23 @@ func TestANICThatTheMachineDoesNotReportIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestAHeldBoardIsDiscoveredAloneThoughItsNeighbourSharesItsSerial(t *testing.T) {
+	t.Parallel()
+
+	dir := t.TempDir()
+	put(t, dir, "prod/a.yaml", "serial: S4CHASSIS\nboardSerial: OLDBOARD1\nbmc: {address: 10.9.0.1}\n")
+	put(t, dir, "prod/b.yaml", "serial: S4CHASSIS\nbmc: {address: 10.9.0.2}\n")
+	tree := load(t, dir)
+
+	for isHeld, want := range map[bool]Action{true: Patch, false: Conflict} {
+		seen := saw("10.9.0.1", facts(1))
+		seen.Node = &tree.Nodes[0]
+
+		held := map[string]bool{"prod/a": isHeld}
+		report, err := Propose([]Sighting{seen}, tree, Options{Inventory: dir, Cluster: "prod", NameFormat: "node-%02d", Held: held})
+		if err != nil || report.Count(want) != 1 {
+			t.Errorf("held %t: %v, %+v", isHeld, err, report.Proposals)
+		}
+	}
+}
