@@ -75,10 +75,13 @@ func (c *bmcCommands) run(ctx context.Context, job outofband.Job, show func(*bmc
 	if err := show(r); err != nil {
 		return err
 	}
-	if job.Action == outofband.PowerOn().Action && len(c.given.addresses) == 0 {
+	if len(c.given.addresses) > 0 { // the daemon only knows the nodes of the inventory
+		return r.status(ctx)
+	}
+	if job.Action == outofband.PowerOn().Action {
 		s.requestProbe(ctx, targets[0].Node.Cluster)
 	}
-	if remedy := c.adviseDaemonHost(&s.config); lacking != nil && remedy != "" && !c.asksDaemon(job) && len(c.given.addresses) == 0 {
+	if remedy := c.adviseDaemonHost(&s.config); lacking != nil && remedy != "" && !c.asksDaemon(job) {
 		say(c.errOut, "Without the BMC password, %s\n", remedy)
 	}
 	return r.status(ctx)

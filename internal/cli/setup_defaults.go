@@ -54,7 +54,8 @@ func (s *setup) SharesVersion() bool {
 
 // listClusters returns the chosen cluster, and those that the inventory has.
 func (s *setup) listClusters() []string {
-	clusters := []string{s.cluster}
+	clusters := make([]string, 0, 1+len(s.found.nodes))
+	clusters = append(clusters, s.cluster)
 	for _, n := range s.found.nodes {
 		clusters = append(clusters, n.Cluster)
 	}

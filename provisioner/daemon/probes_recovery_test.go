@@ -26,6 +26,7 @@ func TestAnIncompleteComparisonFromBeforeTheFirstSweepIsRepeated(t *testing.T) {
 			t.Parallel()
 
 			pr := &prober{comparisons: newComparisonCache()}
+			pr.queue = &rolloutQueue{comparisons: pr.comparisons}
 			pr.comparisons.newest["prod"] = tt.comparison
 
 			pr.compareRecovered(&sweep{health: health}, health, firstSweep)

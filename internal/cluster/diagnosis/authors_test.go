@@ -82,8 +82,10 @@ func TestTheManualHasEveryCauseInItsOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	var listed []diagnosis.Cause
-	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|").FindAllSubmatch(page, -1) {
+	rows := regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|").FindAllSubmatch(page, -1)
+
+	listed := make([]diagnosis.Cause, 0, len(rows))
+	for _, row := range rows {
 		listed = append(listed, diagnosis.Cause(row[1]))
 	}
 

@@ -122,9 +122,7 @@ func (n *node) leftInMaintenance() bool {
 // judge concludes the health of each node from the answers of this sweep.
 func (p *Prober) judge() map[string]web.NodeHealth {
 	for _, n := range p.nodes {
-		if power := p.power.of(n.ID()); power.state == bmc.Off && power.at.After(n.record.Since) { // no job waits that out
-			n.working = false
-		}
+		n.notePower(p.power.of(n.ID()))
 	}
 	results, blind := make(map[string]web.NodeHealth, len(p.nodes)), p.blind()
 	for _, c := range p.clusters {
@@ -133,9 +131,6 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 		disturbed := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.controlPlane && n.working })
 		for _, n := range c.nodes {
 			power := p.power.of(n.ID())
-			if !n.silent() || n.known.Hold == nil {
-				n.behindBMC = power.facts
-			}
 			h := healthOf(findings[n.Name])
 			if !n.answers() {
 				h = n.healthWithoutAnswer(findings[n.Name], power, blind)
@@ -166,6 +161,17 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 		}
 	}
 	return results
+}
+
+// notePower keeps what the BMC of the node has said.
+func (n *node) notePower(power reading) {
+	if power.state == bmc.Off && power.at.After(n.record.Since) { // no job waits that out
+		n.working = false
+	}
+
+	if !n.silent() || n.known.Hold == nil {
+		n.behindBMC = power.facts
+	}
 }
 
 // healthWithoutAnswer takes the remedy for another CA from the verdict.
