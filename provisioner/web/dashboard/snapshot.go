@@ -143,7 +143,7 @@ func takeSnapshot(ctx context.Context, c controller, now time.Time) (*snapshot, 
 		}
 	}
 	var err error
-	s.conditions, err = readConditions(ctx, c, s.clusters, now)
+	s.conditions, err = readConditions(ctx, c, records, s.clusters, now)
 	return s, err
 }
 
