@@ -1,0 +1,116 @@
+package operators
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/talos-provision/provision/internal/cluster/workloads"
+)
+
+const piraeusGroup = "piraeus.io"
+
+// linstorCluster follows piraeus-operator, api/v1/linstorcluster_types.go.
+type linstorCluster struct {
+	Spec struct {
+		APITLS             *struct{} `json:"apiTLS"`
+		ExternalController *struct{} `json:"externalController"`
+	} `json:"spec"`
+}
+
+// linstorResource is one replica in /v1/view/resources of LINSTOR's REST API.
+type linstorResource struct {
+	Name    string   `json:"name"`
+	Node    string   `json:"node_name"`
+	Flags   []string `json:"flags"`
+	Volumes []struct {
+		State struct {
+			DiskState string `json:"disk_state"`
+		} `json:"state"`
+	} `json:"volumes"`
+}
+
+// readLinstorFaults asks the LINSTOR controller, because no Kubernetes object has the state of DRBD.
+func readLinstorFaults(ctx context.Context, c Cluster) ([]workloads.Fault, error) {
+	clusters, err := list[linstorCluster](ctx, c, Query{Group: piraeusGroup, Kind: "LinstorCluster"})
+	switch {
+	case err != nil:
+		return nil, err
+	case len(clusters) == 0:
+		return nil, errNoData
+	case clusters[0].Spec.APITLS != nil:
+		return nil, uncheckedError("with apiTLS, its API needs a client certificate")
+	case clusters[0].Spec.ExternalController != nil:
+		return nil, uncheckedError("its controller is outside the cluster")
+	}
+
+	services, err := list[corev1.Service](ctx, c, Query{Kind: "Service"})
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(services, func(s corev1.Service) bool { return s.Name == "linstor-controller" })
+	if i < 0 {
+		return nil, errors.New("there is no Service linstor-controller")
+	}
+
+	body, err := c.GetFromService(ctx, services[i].Namespace, "linstor-controller:3370", "/v1/view/resources")
+	if err != nil {
+		return nil, err
+	}
+	var replicas []linstorResource
+	if err := json.Unmarshal(body, &replicas); err != nil {
+		return nil, fmt.Errorf("read LINSTOR's resources: %w", err)
+	}
+
+	return findOutdated(replicas), nil
+}
+
+// findOutdated returns a fault for each replica that is not current. A resource may thus only lack the one that it lacked before.
+func findOutdated(replicas []linstorResource) []workloads.Fault {
+	replicated := map[string]int{}
+	for _, r := range replicas {
+		replicated[r.Name]++
+	}
+
+	faults := map[string]workloads.Fault{}
+	for _, r := range replicas {
+		if state := r.findBadState(); state != "" && replicated[r.Name] > 1 {
+			key := "LINSTOR resource " + r.Name + " on " + r.Node
+			faults[key] = workloads.Fault{Key: key, Missing: 1, Text: "Piraeus' " + key + " is " + state}
+		}
+	}
+
+	sorted := make([]workloads.Fault, 0, len(faults))
+	for _, key := range slices.Sorted(maps.Keys(faults)) {
+		sorted = append(sorted, faults[key])
+	}
+
+	return sorted
+}
+
+// findBadState returns "" for a replica that is current, or is meant to have no data.
+func (r linstorResource) findBadState() string {
+	hasNoData := slices.ContainsFunc(r.Flags, func(flag string) bool {
+		return slices.Contains([]string{"DISKLESS", "DRBD_DISKLESS", "TIE_BREAKER", "DELETE", "INACTIVE"}, flag)
+	})
+	if hasNoData {
+		return ""
+	}
+
+	for _, volume := range r.Volumes {
+		switch state := volume.State.DiskState; state {
+		case "UpToDate", "Created": // the latter is that of a volume without DRBD
+		case "": // its satellite is offline
+			return "in an unknown state"
+		default:
+			return state
+		}
+	}
+
+	return ""
+}

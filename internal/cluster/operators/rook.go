@@ -1,0 +1,179 @@
+package operators
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+
+	"github.com/talos-provision/provision/internal/cluster/workloads"
+)
+
+const rookGroup = "ceph.rook.io"
+
+// cephCluster follows rook, pkg/apis/ceph.rook.io/v1/types.go.
+type cephCluster struct {
+	Metadata metadata `json:"metadata"`
+	Spec     struct {
+		External struct {
+			Enable bool `json:"enable"`
+		} `json:"external"`
+		HealthCheck struct {
+			DaemonHealth struct {
+				Status struct {
+					Disabled bool `json:"disabled"`
+				} `json:"status"`
+			} `json:"daemonHealth"`
+		} `json:"healthCheck"`
+	} `json:"spec"`
+	Status struct {
+		Ceph struct {
+			LastChecked string `json:"lastChecked"`
+			Details     map[string]struct {
+				Message string `json:"message"`
+			} `json:"details"`
+		} `json:"ceph"`
+	} `json:"status"`
+}
+
+var (
+	leadingCount = regexp.MustCompile(`^(\d+)`)
+	countOfPGs   = regexp.MustCompile(`(\d+) pgs? `)
+)
+
+// cephRisks are the health checks of Ceph during which a further host must not go down, each with the place of its extent
+// in the message. Others, such as RECENT_CRASH or OSDMAP_FLAGS, may last for weeks and put no data at risk.
+var cephRisks = []struct {
+	check  string
+	extent *regexp.Regexp
+}{
+	{"PG_AVAILABILITY", countOfPGs},
+	{"PG_DEGRADED", countOfPGs},
+	{"PG_DAMAGED", countOfPGs},
+	{"OBJECT_UNFOUND", leadingCount},
+	{"OSD_DOWN", leadingCount},
+	{"MON_DOWN", leadingCount},
+	{"FS_DEGRADED", leadingCount},
+	{"error", leadingCount}, // Rook's own entry, when it cannot ask Ceph
+}
+
+func readCephFaults(ctx context.Context, c Cluster) ([]workloads.Fault, error) {
+	clusters, err := list[cephCluster](ctx, c, Query{Group: rookGroup, Kind: "CephCluster"})
+	if err != nil {
+		return nil, err
+	}
+
+	var faults []workloads.Fault
+	hasData := false
+	for _, ceph := range clusters {
+		if ceph.Spec.External.Enable {
+			continue
+		}
+		if ceph.Spec.HealthCheck.DaemonHealth.Status.Disabled {
+			return nil, uncheckedError("the CephCluster " + ceph.Metadata.String() + " has its status check disabled")
+		}
+
+		stale, err := ceph.findStaleStatus(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		blocked, err := ceph.findBlockingBudgets(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+
+		hasData = true
+		faults = append(faults, ceph.findRisks()...)
+		faults = append(faults, stale...)
+		faults = append(faults, blocked...)
+	}
+	if !hasData {
+		return nil, errNoData
+	}
+
+	return faults, nil
+}
+
+func (ceph cephCluster) describeFault(key string, missing int, text string) workloads.Fault {
+	name := "CephCluster " + ceph.Metadata.String()
+
+	return workloads.Fault{Key: name + " " + key, Missing: missing, Text: "Rook's " + name + " " + text}
+}
+
+func (ceph cephCluster) findRisks() []workloads.Fault {
+	var faults []workloads.Fault
+	for _, risk := range cephRisks {
+		detail, isRaised := ceph.Status.Ceph.Details[risk.check]
+		if !isRaised {
+			continue
+		}
+
+		extent := 1
+		for _, match := range risk.extent.FindAllStringSubmatch(detail.Message, -1) {
+			count, _ := strconv.Atoi(match[1]) // the pattern only matches digits
+			extent = max(extent, count)
+		}
+		faults = append(faults, ceph.describeFault(risk.check, extent, fmt.Sprintf("reports %s (%s)", risk.check, detail.Message)))
+	}
+
+	return faults
+}
+
+// findStaleStatus distrusts a status that is older than a daemon. Rook asks Ceph once a minute, and a reboot can be shorter.
+func (ceph cephCluster) findStaleStatus(ctx context.Context, c Cluster) ([]workloads.Fault, error) {
+	daemons := Query{Kind: "Pod", Namespace: ceph.Metadata.Namespace, Selector: "app in (rook-ceph-osd,rook-ceph-mon)"}
+	pods, err := list[corev1.Pod](ctx, c, daemons)
+	if err != nil {
+		return nil, err
+	}
+
+	var newest string
+	changed, _ := time.Parse(time.RFC3339, ceph.Status.Ceph.LastChecked) // without one, every daemon is newer
+	for i := range pods {
+		if started := readStart(&pods[i]); !started.Before(changed) {
+			newest = pods[i].Name
+			changed = started
+		}
+	}
+	if newest == "" {
+		return nil, nil
+	}
+
+	// The key has the time, so that accepting one stale status does not accept that after the next reboot.
+	key := "stale since " + changed.UTC().Format(time.RFC3339)
+
+	return []workloads.Fault{ceph.describeFault(key, 1, "has no status from after the start of the pod "+newest)}, nil
+}
+
+// readStart returns when a pod was created, or when its newest container has started.
+func readStart(pod *corev1.Pod) time.Time {
+	started := pod.CreationTimestamp.Time
+	for _, container := range pod.Status.ContainerStatuses {
+		if running := container.State.Running; running != nil && running.StartedAt.After(started) {
+			started = running.StartedAt.Time
+		}
+	}
+
+	return started
+}
+
+// findBlockingBudgets looks for those that Rook gives the other failure domains while one recovers (rook,
+// pkg/operator/ceph/disruption/clusterdisruption/osd.go). A drain would only take a monitor away, and then wait for them.
+func (ceph cephCluster) findBlockingBudgets(ctx context.Context, c Cluster) ([]workloads.Fault, error) {
+	query := Query{Group: policyv1.GroupName, Kind: "PodDisruptionBudget", Namespace: ceph.Metadata.Namespace}
+	budgets, err := list[policyv1.PodDisruptionBudget](ctx, c, query)
+	for i := range budgets {
+		if name := budgets[i].Name; strings.HasPrefix(name, "rook-ceph-osd-") {
+			text := "keeps the PodDisruptionBudget " + name + " until all placement groups are clean"
+
+			return []workloads.Fault{ceph.describeFault("budgets", 1, text)}, nil
+		}
+	}
+
+	return nil, err
+}
