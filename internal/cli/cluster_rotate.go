@@ -31,7 +31,7 @@ type rotateFlags struct {
 // passFlags are the flags of a rollout that apply to each pass.
 var passFlags = []string{
 	"max-unavailable", "evict-bare-pods", "keep-emptydir", "no-health", "single-node", "bmc-rescue", "powercycle", "no-snapshot",
-	"outside-window", "gate-timeout", "drain-timeout", "reboot-timeout", "verify-timeout",
+	"outside-window", "gate-timeout", "drain-timeout", "reboot-timeout", "verify-timeout", "accept-degraded-storage",
 }
 
 func clusterRotateCommand(a *app) *cobra.Command {

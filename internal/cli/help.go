@@ -45,7 +45,7 @@ const (
 )
 
 // manyFlags is the most flags that the help shows in one list.
-const manyFlags = 10
+const manyFlags = 11
 
 // flagGroups sort the less common flags of a command that has many. A name has the same group in every command.
 var flagGroups = []struct {
@@ -63,7 +63,7 @@ var flagGroups = []struct {
 	{"Unfinished Job Flags", []string{"abandon", "continue", "retry", "revert"}},
 	{"Data Loss Flags", []string{"accept-data-loss", "no-save", "wipe-data-disks", "wipe-volumes"}},
 	{"Override Flags", []string{
-		"accept-dhcp", "allow-breaking", "downgrade", "ignore-controller", "no-health", "no-snapshot", "outside-window",
+		"accept-degraded-storage", "accept-dhcp", "allow-breaking", "downgrade", "ignore-controller", "no-health", "no-snapshot", "outside-window",
 		"running-kubernetes", "single-node", "skip-checks", "skip-hash-check",
 	}},
 }

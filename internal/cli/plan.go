@@ -52,6 +52,7 @@ Rollouts and missing secrets do not change the status.`,
 	c.Flags().BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "plan a job with --accept-data-loss")
 	c.Flags().StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", "plan a job with this --wipe-volumes")
 	addWipeDataDisks(c.Flags(), &a.flags.wipeDataDisks, "plan a job with --wipe-data-disks and this `method`")
+	c.Flags().BoolVar(&a.flags.acceptDegradedStorage, "accept-degraded-storage", false, "plan a job with --accept-degraded-storage")
 	c.Flags().BoolVar(&a.flags.outsideWindow, "outside-window", false, "plan a job with --outside-window")
 	c.Flags().BoolVar(&a.flags.noDrain, "no-drain", false, "plan a job with --no-drain")
 	c.Flags().BoolVar(&a.flags.evictBarePods, "evict-bare-pods", false, "plan a job with --evict-bare-pods")

@@ -9,7 +9,7 @@ import (
 // rebootFlags are the flags of `provision upgrade` that a reboot and a change of configs have too.
 var rebootFlags = []string{
 	"max-unavailable", "canary", "order", "no-drain", "evict-bare-pods", "keep-emptydir", "no-health", "single-node", "bmc-rescue", "powercycle",
-	"no-snapshot", "kubeconfig", "outside-window", "gate-timeout", "drain-timeout", "reboot-timeout", "verify-timeout",
+	"no-snapshot", "kubeconfig", "outside-window", "gate-timeout", "drain-timeout", "reboot-timeout", "verify-timeout", "accept-degraded-storage",
 }
 
 func rebootCommand(a *app) *cobra.Command {

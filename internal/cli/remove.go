@@ -68,6 +68,7 @@ safety; 130 interrupted (run it again to continue).`,
 	addWipeDataDisks(p, &f.WipeDataDisks, wipeDataDisksUsage)
 	p.BoolVar(&f.EvictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which are not recreated")
 	p.BoolVar(&f.NoSnapshot, "no-snapshot", false, noSnapshotUsage)
+	p.BoolVar(&f.AcceptDegradedStorage, "accept-degraded-storage", false, degradedStorageUsage)
 	p.BoolVar(&f.OutsideWindow, "outside-window", false, "start even if no maintenance window is open")
 	p.Var(timeFlag{&f.DrainTimeout}, "drain-timeout", "timeout for draining the node (default from provision.yaml)")
 	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default: fetched from a control plane node)")

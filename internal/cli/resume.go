@@ -60,6 +60,7 @@ inventory error; 3 the work cannot continue, or was not confirmed; 130 interrupt
 	}
 	p := c.Flags()
 	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show what would be continued; nothing is lifted or touched")
+	p.BoolVar(&changes.AcceptDegradedStorage, "accept-degraded-storage", false, degradedStorageUsage)
 	p.BoolVar(&changes.OutsideWindow, "outside-window", false, "continue even if no maintenance window is open")
 	p.BoolVar(&changes.BMCRescue, "bmc-rescue", false, "power cycle a node once through its BMC if it does not come back")
 	p.BoolVar(&changes.NoHealth, "no-health", false, "skip Talos' own health check, and ignore failing controllers and diagnostics")
@@ -274,6 +275,7 @@ func amendRequest(request, with web.UpgradeRequest) web.UpgradeRequest {
 	request.Exclude = strings.Trim(request.Exclude+","+with.Exclude, ",") // the selection never grows (I16)
 	request.Manifests = cmp.Or(with.Manifests, request.Manifests)
 	request.OutsideWindow, request.BMCRescue = with.OutsideWindow, request.BMCRescue || with.BMCRescue
+	request.AcceptDegradedStorage = with.AcceptDegradedStorage
 	request.NoHealth, request.NoSnapshot = request.NoHealth || with.NoHealth, request.NoSnapshot || with.NoSnapshot
 	return request
 }

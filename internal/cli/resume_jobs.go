@@ -50,10 +50,12 @@ func (r *resumption) continueOrder(ctx context.Context) error {
 	switch removal, wipe := r.plan.Removal, r.plan.Wipe; {
 	case removal != nil:
 		removal.OutsideWindow = r.changes.OutsideWindow
+		removal.AcceptDegradedStorage = r.changes.AcceptDegradedStorage
 		removal.NoSnapshot = removal.NoSnapshot || r.changes.NoSnapshot
 		err = s.removeNode(ctx, removeFlags{RemovalRequest: *removal})
 	case wipe != nil:
 		wipe.OutsideWindow = r.changes.OutsideWindow
+		wipe.AcceptDegradedStorage = r.changes.AcceptDegradedStorage
 		wipe.NoSnapshot = wipe.NoSnapshot || r.changes.NoSnapshot
 		wipe.NoHealth = wipe.NoHealth || r.changes.NoHealth
 		err = s.runWipe(ctx, wipe, r.readInventory, "")
@@ -95,6 +97,7 @@ func (r *resumption) liftUnlessRenewed(ctx context.Context, d client, earlier []
 func (r *resumption) continueInstall(ctx context.Context) error {
 	f, request := &r.s.flags, *r.plan.Install
 	request.OutsideWindow = r.changes.OutsideWindow
+	request.AcceptDegradedStorage = r.changes.AcceptDegradedStorage
 	f.nodes, f.until, f.maxFailures = request.Nodes, request.Until, request.MaxFailures
 	f.reinstall = request.Reinstall
 	return r.s.install(ctx, request)

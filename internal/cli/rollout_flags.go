@@ -13,6 +13,8 @@ import (
 
 const noSnapshotUsage = "take no etcd snapshot first, for a change that cannot wait for the backup storage"
 
+const degradedStorageUsage = "start although Rook, Longhorn or Piraeus lacks copies of data now"
+
 // givenFlags returns the names of the flags on the command line.
 func givenFlags(cmd *cobra.Command) (names []string) {
 	cmd.Flags().Visit(func(f *pflag.Flag) { names = append(names, f.Name) })

@@ -122,10 +122,13 @@ type flags struct {
 	outsideWindow  bool
 	noDrain        bool
 	evictBarePods  bool
-	drainTimeout   string
-	kubeconfig     string
-	allAtOnce      bool
-	until          string
+
+	acceptDegradedStorage bool
+
+	drainTimeout string
+	kubeconfig   string
+	allAtOnce    bool
+	until        string
 	// maxFailures is a number of nodes, or a percentage of them.
 	maxFailures string
 	// ignoreController allows another state than the daemon's, and another commit than the operator's.

@@ -50,6 +50,7 @@ func (a *app) runFlags(cmd *cobra.Command) {
 	f.BoolVar(&a.flags.acceptDataLoss, "accept-data-loss", false, "reinstall control planes, or bootstrap an empty etcd, even if the cluster's etcd data may be permanently LOST")
 	f.StringVar(&a.flags.wipeVolumes, "wipe-volumes", "", wipeVolumesUsage)
 	addWipeDataDisks(f, &a.flags.wipeDataDisks, "with --reinstall: "+wipeDataDisksUsage)
+	f.BoolVar(&a.flags.acceptDegradedStorage, "accept-degraded-storage", false, degradedStorageUsage)
 	f.BoolVar(&a.flags.outsideWindow, "outside-window", false, "reinstall running nodes even if no maintenance window is open")
 	f.BoolVar(&a.flags.noDrain, "no-drain", false, "reinstall running nodes without evicting their pods, and without the Kubernetes API")
 	f.BoolVar(&a.flags.evictBarePods, "evict-bare-pods", false, "also evict pods without a controller, which are not recreated")
@@ -75,6 +76,7 @@ func (a *app) provision(ctx context.Context) error {
 		Cluster: f.cluster, Nodes: f.nodes, Selector: f.selector, Exclude: f.exclude, OutsideWindow: f.outsideWindow,
 		Reinstall: f.reinstall, AcceptDataLoss: f.acceptDataLoss, WipeVolumes: f.wipeVolumes, AllAtOnce: f.allAtOnce, Until: f.until, MaxFailures: f.maxFailures,
 		NoDrain: f.noDrain, EvictBarePods: f.evictBarePods, DrainTimeout: f.drainTimeout, WipeDataDisks: f.wipeDataDisks,
+		AcceptDegradedStorage: f.acceptDegradedStorage,
 	}
 	return s.install(ctx, request)
 }

@@ -106,6 +106,7 @@ func (f *upgradeFlags) register(c *cobra.Command) {
 	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default: fetched from a control plane node)")
 	p.StringVar(&f.KubernetesVersion, "running-kubernetes", "", "Kubernetes version that the cluster runs, if the Kubernetes API cannot be queried")
 	acceptAs(c, "kubernetes-version", "running-kubernetes")
+	p.BoolVar(&f.AcceptDegradedStorage, "accept-degraded-storage", false, degradedStorageUsage)
 	p.BoolVar(&f.OutsideWindow, "outside-window", false, "start even if no maintenance window is open")
 	p.BoolVar(&f.Continue, "continue", false, "continue the unfinished upgrade")
 	p.BoolVar(&f.abandon, "abandon", false, "abandon the unfinished upgrade; cordoned nodes stay cordoned")

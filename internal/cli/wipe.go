@@ -41,6 +41,7 @@ safety; 130 interrupted.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r.OutsideWindow, r.NoDrain, r.NoHealth, r.NoSnapshot = reboot.OutsideWindow, reboot.NoDrain, reboot.NoHealth, reboot.NoSnapshot
 			r.SingleNode, r.EvictBarePods, r.DrainTimeout = reboot.SingleNode, reboot.EvictBarePods, reboot.DrainTimeout
+			r.AcceptDegradedStorage = reboot.AcceptDegradedStorage
 			return a.wipe(cmd.Context(), r, reboot.kubeconfig)
 		},
 	}
@@ -50,7 +51,10 @@ safety; 130 interrupted.`,
 	p.StringVar(&r.WipeVolumes, "wipe-volumes", "", "user volumes on these disks that may be lost, comma-separated")
 	p.BoolVar(&r.Reboot, "reboot", false, "drain and reboot the node if Talos cannot release a disk otherwise")
 	p.BoolVar(&r.SkipChecks, "skip-checks", false, "do not run upgrade.checks, such as one on Ceph that fails until this disk is back")
-	reboot.shareFlags(c, []string{"outside-window", "no-drain", "no-health", "no-snapshot", "single-node", "evict-bare-pods", "drain-timeout", "kubeconfig"})
+	reboot.shareFlags(c, []string{
+		"outside-window", "no-drain", "no-health", "no-snapshot", "single-node", "evict-bare-pods", "drain-timeout", "kubeconfig",
+		"accept-degraded-storage",
+	})
 	a.addYes(c, "wipe the disks without confirmation")
 	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show the plan; nothing is touched")
 	return c

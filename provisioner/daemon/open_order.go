@@ -51,7 +51,9 @@ func (o *installOp) describeOrder() (entry record.OpenJob, ordered bool, err err
 
 	request := *o.request
 	request.Digest = ""
-	request.OutsideWindow = false // it was only allowed for this moment
+	// These were only allowed for this moment.
+	request.OutsideWindow = false
+	request.AcceptDegradedStorage = false
 
 	entry.Nodes = wording.FoldNames(names)
 	entry.Request, err = json.Marshal(request)

@@ -100,7 +100,7 @@ func newRequest(tree *inventory.Tree, settings Settings, r web.RunRequest) (inst
 	return install.Request{
 		Cluster: r.Cluster, Selected: selected, Reinstall: reinstall, Until: until, MaxFailures: limit,
 		AcceptDataLoss: r.AcceptDataLoss, WipeVolumes: preflight.ParseVolumes(r.WipeVolumes), AllAtOnce: r.AllAtOnce, OutsideWindow: r.OutsideWindow,
-		NoDrain: r.NoDrain, EvictBarePods: r.EvictBarePods, DrainTimeout: drain, WipeDataDisks: method,
+		NoDrain: r.NoDrain, EvictBarePods: r.EvictBarePods, DrainTimeout: drain, WipeDataDisks: method, AcceptDegradedStorage: r.AcceptDegradedStorage,
 	}, nil
 }
 

@@ -76,7 +76,9 @@ func (o *removalOp) Run(ctx context.Context) error {
 func (o *removalOp) describeOrder() (record.OpenJob, bool, error) {
 	r := o.request
 	r.Digest = ""
-	r.OutsideWindow = false // it was only allowed for this moment
+	// These were only allowed for this moment.
+	r.OutsideWindow = false
+	r.AcceptDegradedStorage = false
 	return describeNodeOrder(record.KindRemoval, o.target, r, commandline.OfRemoval(r))
 }
 

@@ -186,6 +186,7 @@ func (d *Daemon) planContinuation(plan *web.Resumption, g source.Generation, c r
 		}
 	}
 	request.Cluster, request.OutsideWindow, request.Continue = cluster, false, false
+	request.AcceptDegradedStorage = false // the approval has what was accepted
 	withdrawn := d.suspender.isWithdrawnRun(g, run)
 	switch {
 	case withdrawn && !run.Withdrawn:

@@ -166,7 +166,9 @@ func (o *rolloutOp) summarize(past *store.Past, _ bool) bool {
 func (o *rolloutOp) describeOrder() (record.OpenJob, bool, error) {
 	kind := rollout.Of(o.plan.Software)
 	request := o.request
-	request.OutsideWindow = false // it was only allowed for this moment
+	// These were only allowed for this moment.
+	request.OutsideWindow = false
+	request.AcceptDegradedStorage = false
 	text, err := json.Marshal(request)
 	return record.OpenJob{Kind: kind.Name, Request: text, Command: commandline.OfRollout(kind, request)}, !o.automatic, err
 }

@@ -67,7 +67,9 @@ func (o *wipeOp) Run(ctx context.Context) error {
 func (o *wipeOp) describeOrder() (record.OpenJob, bool, error) {
 	r := o.request
 	r.Digest = ""
-	r.OutsideWindow = false // it was only allowed for this moment
+	// These were only allowed for this moment.
+	r.OutsideWindow = false
+	r.AcceptDegradedStorage = false
 	r.Disks = diskwipe.StableNames(o.plan.Disks)
 	return describeNodeOrder(record.KindWipe, o.target, r, commandline.OfWipe(r))
 }

@@ -27,10 +27,15 @@ func (p Plan) approval(earlier *approval.Plan, machineOf func(int, PlanNode) mac
 	before, request := *cmp.Or(earlier, &approval.Plan{}), p.request
 	request.NoDrain = request.NoDrain || p.givesUpCluster()
 	approved := approval.Plan{Accepted: request.accepted(), Granted: p.granted, Etcd: p.approvedEtcd(), Bootstrap: p.steps.approved()}
+	approved.Degraded = before.Degraded
+	if request.AcceptDegradedStorage {
+		approved.Degraded = p.degraded
+	}
 	// The inventory approves an automatic run each time.
 	limited := request.Continued && !request.Automatic && earlier != nil
 	if limited {
 		approved.Accepted, approved.Granted, approved.Bootstrap = before.Accepted, before.Granted, before.Bootstrap
+		approved.Degraded = before.Degraded
 	}
 	others := slices.Clone(before.Machines)
 	for i, n := range p.included() {

@@ -18,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // A working node is drained before it leaves etcd or is switched off. The cordon is removed when the run ends for the node,
@@ -61,6 +62,10 @@ func (n *node) survey(ctx context.Context, m *observation.Machine) (g reinstall.
 	}
 	short, err := workloadGuard{n}.findShortages(ctx, g, cluster)
 	s.Findings = append(s.Findings, short...)
+	if now := guard.NewStorage(cluster, g.Custom).Read(ctx).Without(n.run.approval().Degraded); len(now.Faults) > 0 {
+		s.Findings = append(s.Findings, upgrade.Find(upgrade.CodeStorageDegraded, "", "%s", now.DescribeFaults()))
+		s.Missing = now.CountMissing()
+	}
 	return g, cluster, s, err
 }
 
@@ -81,7 +86,13 @@ func (n *node) drain(ctx context.Context, m *observation.Machine) error {
 		return err
 	}
 	t := g.Timeouts
-	object := guard.Node{API: cluster, Name: standing.Node, Patience: t.Gate, Call: t.Call, Poll: t.Poll, IgnoresWorkloads: g.NoWorkloadWait}
+	object := guard.Node{
+		API: cluster, Name: standing.Node, Patience: t.Gate, Call: t.Call, Poll: t.Poll, IgnoresWorkloads: g.NoWorkloadWait,
+		StartTimeout: t.Verify, Returns: true,
+		OthersAway: func() bool {
+			return n.run.away.has(func(other *node) bool { return other != n && isReinstalling(other) })
+		},
+	}
 	err = n.evict(ctx, object, cmp.Or(n.run.drainTimeout, t.Drain))
 	if n.guards.drained = err == nil; err == nil || lifecycle.IsStoreError(err) {
 		return err
@@ -91,7 +102,7 @@ func (n *node) drain(ctx context.Context, m *observation.Machine) error {
 	}
 	return &Failure{
 		Cause: CauseGuard, Hold: true, Err: fmt.Errorf("it was not wiped: %w", err),
-		Hint: "retry when the named pods or volumes can move; --drain-timeout gives them more time",
+		Hint: "retry when the named pods can move; --drain-timeout gives them more time",
 	}
 }
 

@@ -43,7 +43,7 @@ func (c *Controller) judgeWorking(ctx context.Context, plan *Plan, known *machin
 	if err != nil {
 		return err
 	}
-	standings, err := surveyPlanned(ctx, g, approved, working)
+	standings, err := plan.survey(ctx, g, approved, working)
 	if err != nil {
 		return err
 	}
@@ -82,12 +82,12 @@ func (c *Controller) wouldApprove(plan Plan, known *machines.Known) (approval.Pl
 	return plan.approval(before, func(_ int, p PlanNode) machines.Found { return known.Find(p.node, p.Facts) }), nil
 }
 
-// surveyPlanned returns the standing of each node that would be drained, by its name.
-func surveyPlanned(ctx context.Context, g reinstall.Guards, approved approval.Plan, working []*PlanNode) (map[string]reinstall.Standing, error) {
+// survey returns the standing of each node that would be drained, by its name.
+func (p *Plan) survey(ctx context.Context, g reinstall.Guards, approved approval.Plan, working []*PlanNode) (map[string]reinstall.Standing, error) {
 	var asked []*observation.Machine
-	for _, p := range working {
-		if mayRunPods(p.configured) && !slices.Contains(approved.Accepted, approval.NoDrain) {
-			asked = append(asked, p.configured)
+	for _, n := range working {
+		if mayRunPods(n.configured) && !slices.Contains(approved.Accepted, approval.NoDrain) {
+			asked = append(asked, n.configured)
 		}
 	}
 	byName := map[string]reinstall.Standing{}
@@ -100,6 +100,7 @@ func surveyPlanned(ctx context.Context, g reinstall.Guards, approved approval.Pl
 	}
 	standings, err := cluster.Survey(ctx, asked...)
 	noteDowntime(ctx, cluster, standings)
+	p.noteStorage(ctx, guard.NewStorage(cluster, g.Custom), approved.Degraded, standings)
 	for i, s := range standings {
 		byName[asked[i].Node.Name] = s
 	}
@@ -108,14 +109,42 @@ func surveyPlanned(ctx context.Context, g reinstall.Guards, approved approval.Pl
 
 // noteDowntime gives the notes about all nodes to the first one, so that the plan has them once.
 func noteDowntime(ctx context.Context, cluster reinstall.Cluster, standings []reinstall.Standing) {
-	var drained []string
+	for _, text := range guard.DescribeDowntime(ctx, cluster, listDrainedNodes(standings)) {
+		standings[0].Findings = append(standings[0].Findings, upgrade.Find(upgrade.CodeDowntime, "", "%s", text))
+	}
+}
+
+func listDrainedNodes(standings []reinstall.Standing) (drained []string) {
 	for _, s := range standings {
 		if s.Node != "" {
 			drained = append(drained, s.Node)
 		}
 	}
-	for _, text := range guard.DescribeDowntime(ctx, cluster, drained) {
-		standings[0].Findings = append(standings[0].Findings, upgrade.Find(upgrade.CodeDowntime, "", "%s", text))
+
+	return drained
+}
+
+// noteStorage holds every node that would be drained while data is degraded, unless the request accepts that.
+func (p *Plan) noteStorage(ctx context.Context, storage guard.Storage, accepted map[string]int, standings []reinstall.Standing) {
+	drained := listDrainedNodes(standings)
+	if len(drained) == 0 {
+		return
+	}
+
+	now := storage.Read(ctx)
+	if p.request.AcceptDegradedStorage {
+		p.degraded = now.Extents()
+		accepted = p.degraded
+	}
+
+	for _, f := range upgrade.StorageFindings(storage.Judge(ctx, now, accepted, drained), p.Resumes != "") {
+		for i := range standings {
+			isFirstNote := f.Blocks == upgrade.ScopeNote && i == 0
+			isHeld := f.Blocks != upgrade.ScopeNote && standings[i].Node != ""
+			if isFirstNote || isHeld {
+				standings[i].Findings = append(standings[i].Findings, f)
+			}
+		}
 	}
 }
 

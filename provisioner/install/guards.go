@@ -68,10 +68,17 @@ func askGuards(ctx context.Context, g reinstall.Guards, nodes ...string) (v verd
 func (v verdict) with(s reinstall.Standing, patience time.Duration) verdict {
 	v.obstacles = slices.Clone(v.obstacles)
 	for _, f := range s.Findings {
-		if f.Blocks != upgrade.ScopeNote {
-			v.Unhealthy, v.hints = append(v.Unhealthy, f.Text), append(v.hints, f.Hint)
-			v.obstacles = append(v.obstacles, guard.Obstacle{Text: f.Text, Patience: patience})
+		if f.Blocks == upgrade.ScopeNote {
+			continue
 		}
+
+		obstacle := guard.Obstacle{Text: f.Text, Patience: patience}
+		if f.Code == upgrade.CodeStorageDegraded {
+			obstacle.Patience = guard.RecoveryPatience(patience)
+			obstacle.Left = s.Missing
+		}
+		v.Unhealthy, v.hints = append(v.Unhealthy, f.Text), append(v.hints, f.Hint)
+		v.obstacles = append(v.obstacles, obstacle)
 	}
 	return v
 }

@@ -165,6 +165,8 @@ type Plan struct {
 	id      string // of the run
 	site    string
 	granted []approval.Risk // by the inventory
+	// degraded has the storage faults that the request accepts.
+	degraded map[string]int
 }
 
 // RunID returns the id of the run that carries out the plan.

@@ -38,6 +38,8 @@ type Request struct {
 	NoDrain bool
 	// EvictBarePods lets a drain evict pods without a controller.
 	EvictBarePods bool
+	// AcceptDegradedStorage accepts what replicated storage lacks now. A run still waits for whatever else is missing.
+	AcceptDegradedStorage bool
 	// DrainTimeout limits the drain of one node. Zero means that of the cluster's guards.
 	DrainTimeout time.Duration
 	// WipeVolumes are the names of the user's volumes that may be lost (I16).

@@ -137,14 +137,15 @@ func (w workloadGuard) awaitPods(ctx context.Context, g reinstall.Guards, before
 	if err != nil {
 		return err
 	}
-	// An installed node does not count, or two would wait for each other.
-	isDown := func(other *node) bool { return other.State().Between(Armed, Installed) }
 	return guard.WorkloadWait{
 		API: api, Before: before, Rebooted: true, Timeout: g.Timeouts.Verify, Poll: g.Timeouts.Poll, Tell: n.tell,
-		OthersAway: func() bool { return n.run.away.has(isDown) },
+		OthersAway: func() bool { return n.run.away.has(isReinstalling) },
 		Redact: func(message string) string {
 			redacted, _ := n.admin.Redact(ctx, n.host(), message) // the pod is named without its reason
 			return redacted
 		},
 	}.Await(ctx)
 }
+
+// isReinstalling is false for a node that waits for its drain or its workloads, or two would wait for each other.
+func isReinstalling(n *node) bool { return n.State().Between(Armed, Installed) }

@@ -2,13 +2,13 @@ package kubernetes
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/talos-provision/provision/internal/cluster/operators"
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 )
 
@@ -18,9 +18,17 @@ func (u Upgrader) Workloads() workloads.API { return workloadClient{u} }
 // workloadClient implements workloads.API.
 type workloadClient struct{ Upgrader }
 
-func (u workloadClient) DrainRegardless(ctx context.Context, node string, timeout time.Duration, progress func(string)) error {
-	d := &drain{cluster: u.Cluster, node: node, DrainOptions: u.drainOptions(timeout, progress), takesLastPod: true}
-	return d.run(ctx)
+func (u workloadClient) Evict(ctx context.Context, node string, o workloads.Drain) error {
+	timeout := o.Clock.Timeout()
+	d := &drain{
+		cluster: u.Cluster, node: node, DrainOptions: u.drainOptions(timeout, o.Progress), takesLastPod: o.Regardless,
+		clock: o.Clock, startTimeout: o.StartTimeout, jobTimeout: drainsPerJob * timeout,
+	}
+
+	limited, stop := o.Clock.Limit(ctx)
+	defer stop()
+
+	return d.run(ctx, limited)
 }
 
 func (u workloadClient) FindUnevictable(ctx context.Context, node string) ([]string, error) {
@@ -28,7 +36,7 @@ func (u workloadClient) FindUnevictable(ctx context.Context, node string) ([]str
 	if err != nil {
 		return nil, err
 	}
-	refused := findRefusals(s.leaving(), u.Options)
+	refused := s.findRefusals(ctx, slices.DeleteFunc(s.leaving(), operators.IsGitLabJob), u.Options)
 	texts := make([]string, 0, len(refused))
 	for _, pod := range refused {
 		texts = append(texts, pod.String())
@@ -38,10 +46,7 @@ func (u workloadClient) FindUnevictable(ctx context.Context, node string) ([]str
 
 func (u workloadClient) Record(ctx context.Context, node string, keepsPods bool) (workloads.Baseline, error) {
 	before, err := u.Cluster.recordBaseline(ctx, node, keepsPods)
-	if errors.Is(err, ErrForbidden) {
-		err = fmt.Errorf("%w: %w", workloads.ErrForbidden, err)
-	}
-	return before, err
+	return before, markForbidden(err)
 }
 
 func (c *Cluster) recordBaseline(ctx context.Context, node string, keepsPods bool) (workloads.Baseline, error) {
@@ -55,7 +60,7 @@ func (c *Cluster) recordBaseline(ctx context.Context, node string, keepsPods boo
 		return ready(pod) && (!hasRestarted(pod) || availability{now: before.Taken}.isAvailable(pod))
 	}
 	for i := range local {
-		if pod := &local[i]; isReplica(pod) && wasReady(pod) {
+		if pod := &local[i]; lifeOf(pod) != operators.Ends && wasReady(pod) {
 			addToBaseline(&before, pod)
 		}
 	}
@@ -86,7 +91,7 @@ func addToBaseline(before *workloads.Baseline, pod *corev1.Pod) {
 		before.Workloads[i].OnNode++
 		return
 	}
-	before.Workloads = append(before.Workloads, workloads.Count{Ref: ref, OnNode: 1})
+	before.Workloads = append(before.Workloads, workloads.Count{Ref: ref, OnNode: 1, MayEnd: lifeOf(pod) == operators.MayEnd})
 }
 
 func hasRestarted(pod *corev1.Pod) bool {

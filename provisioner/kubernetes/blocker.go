@@ -12,6 +12,8 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/talos-provision/provision/internal/cluster/operators"
 )
 
 // Blocker is a pod that prevents the drain of its node.
@@ -51,10 +53,10 @@ func (c *Cluster) blockers(ctx context.Context, node string, o DrainOptions) (ma
 	found := map[string][]Blocker{}
 	for i := range s.pods {
 		pod := &s.pods[i]
-		if pod.Spec.NodeName == "" || s.stays(pod) {
+		if pod.Spec.NodeName == "" || s.stays(pod) || operators.IsGitLabJob(pod) { // a drain waits for such a job
 			continue
 		}
-		if blocker, blocked := s.blocker(pod, o); blocked {
+		if blocker, blocked := s.blocker(ctx, pod, o); blocked {
 			found[blocker.Node] = append(found[blocker.Node], blocker)
 		}
 	}
@@ -82,9 +84,9 @@ func finished(pod *corev1.Pod) bool {
 }
 
 // blocker returns why a pod cannot be evicted. It checks in the same order as a drain.
-func (s *snapshot) blocker(pod *corev1.Pod, o DrainOptions) (Blocker, bool) {
+func (s *snapshot) blocker(ctx context.Context, pod *corev1.Pod, o DrainOptions) (Blocker, bool) {
 	b := Blocker{Pod: nameOf(pod), Node: pod.Spec.NodeName}
-	if b.Why = refusal(pod, o); b.Why != "" {
+	if b.Why = s.refusal(ctx, pod, o); b.Why != "" {
 		b.Never = true
 		return b, true
 	}
@@ -94,22 +96,36 @@ func (s *snapshot) blocker(pod *corev1.Pod, o DrainOptions) (Blocker, bool) {
 	case finished(pod), pod.Status.Phase == corev1.PodPending:
 		return b, false // a budget only protects running pods
 	}
-	return s.guarded(pod, b)
+
+	eviction := s.evictions.Judge(ctx, pod)
+	b, blocked := s.guarded(pod, b)
+	switch {
+	case eviction.Never != "":
+		b.Why = eviction.Never
+		return b, true
+	case eviction.Operator != "" && b.Never: // such a budget allows nothing until the node is cordoned
+		return b, false
+	}
+	return b, blocked
 }
 
 // refusal returns why a drain does not begin while the pod exists, or "". The rules are those of
 // `kubectl drain`. Pods that have ended or are already deleted lose nothing.
-func refusal(pod *corev1.Pod, o DrainOptions) string {
+func (s *snapshot) refusal(ctx context.Context, pod *corev1.Pod, o DrainOptions) string {
 	owner := metav1.GetControllerOf(pod)
 	emptyDir := slices.ContainsFunc(pod.Spec.Volumes, func(volume corev1.Volume) bool { return volume.EmptyDir != nil })
 	switch {
 	case pod.DeletionTimestamp != nil || finished(pod):
 	case owner != nil && isDaemonSet(owner) && !o.Bare:
 		return "its DaemonSet " + owner.Name + " no longer exists: delete the pod"
+	case operators.IsGitLabJob(pod) && !o.Bare:
+		return "its CI job is still running: wait for it, cancel it, or allow evicting bare pods"
 	case owner == nil && !o.Bare:
 		return "it has no controller, so it would not be recreated: delete it, or allow evicting bare pods"
 	case emptyDir && o.KeepEmptyDir:
 		return "it has an emptyDir volume, which would be lost: delete it, or allow deleting emptyDir data"
+	case o.AskOperators:
+		return s.evictions.Judge(ctx, pod).Never
 	}
 	return ""
 }

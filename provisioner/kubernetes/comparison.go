@@ -71,10 +71,17 @@ func (c *comparison) compareWorkload(ctx context.Context, before workloads.Count
 	if err != nil || now.deleted {
 		return err
 	}
+	// A pod that does not restart fails for good, so it stands for its owner's attempts until there is a further one.
+	if len(now.pods) == 0 && now.failed != nil && c.isNew(now.failed) {
+		now.pods = []corev1.Pod{*now.failed}
+	}
 	rule := c.rule
 	rule.minReady = time.Duration(now.number("spec", "minReadySeconds")) * time.Second
 	var want int
 	switch {
+	case before.MayEnd:
+		now.pods = slices.DeleteFunc(now.pods, func(pod corev1.Pod) bool { return !c.isNew(&pod) })
+		want = min(len(now.pods), before.OnNode)
 	case w.isKind("DaemonSet"):
 		now.pods = local.pods
 		want = c.countWantedDaemonPods(w, now)
@@ -91,9 +98,13 @@ func (c *comparison) compareWorkload(ctx context.Context, before workloads.Count
 	case now.isSkipped():
 		c.found.Skipped = append(c.found.Skipped, before.Ref)
 	default:
-		c.addShortage(ctx, workloads.Shortage{Ref: before.Ref, Ready: available, Want: want}, now, rule)
+		c.addShortage(ctx, workloads.Shortage{Ref: before.Ref, Ready: available, Want: want, OfFlux: now.isOfFlux()}, now, rule)
 	}
 	return nil
+}
+
+func (c *comparison) isNew(pod *corev1.Pod) bool {
+	return !pod.CreationTimestamp.Time.Before(c.before.Taken)
 }
 
 // countWanted returns how many Ready pods a workload must have: as many as before, unless it wants fewer itself.
@@ -140,7 +151,7 @@ func (c *comparison) rankSuspect(pod *corev1.Pod) (rank int) {
 	if pod.Spec.NodeName == c.before.Node {
 		rank += 2
 	}
-	if !pod.CreationTimestamp.Time.Before(c.before.Taken) {
+	if c.isNew(pod) {
 		rank++
 	}
 	return rank

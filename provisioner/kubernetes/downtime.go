@@ -9,26 +9,31 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/talos-provision/provision/internal/cluster/operators"
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 )
 
 // placement sums up the pods of a workload, so that those of a large cluster are never in memory together.
 type placement struct {
 	pods, ready int
-	// node has its first Ready pod. spread is true if another node has one too.
-	node   string
-	spread bool
-	// affected is true if a Ready pod is on a node that goes down, and movable if one can run on another node.
-	affected, movable bool
+	// together is one of its Ready pods if they all share a node, and otherwise nil.
+	together *corev1.Pod
+	// affected is true if a Ready pod is on a node that goes down.
+	affected bool
+	// isManaged is true for pods that their operator moves by itself, unless it shuts them down.
+	isManaged, shutsDown bool
 }
 
 func (u workloadClient) FindDowntime(ctx context.Context, down []string) (workloads.Downtime, error) {
 	var found workloads.Downtime
 	c := u.Cluster
-	placements, err := c.readPlacements(ctx, down)
+	rooms, err := c.readRooms(ctx)
+	if err != nil {
+		return found, err
+	}
+	placements, err := c.readPlacements(ctx, down, rooms)
 	if err != nil {
 		return found, err
 	}
@@ -45,38 +50,43 @@ func (u workloadClient) FindDowntime(ctx context.Context, down []string) (worklo
 		losesMajority := p.ready < p.pods && p.ready-1 <= p.pods/2
 		switch {
 		case !p.affected:
-		case !p.spread && !p.movable:
+		case p.shutsDown:
+			found.ShutDown = append(found.ShutDown, w.ref())
+		case p.isManaged:
+		case p.together != nil && !rooms.canMove(p.together):
 			found.Pinned = append(found.Pinned, w.ref())
 		case p.ready == 1:
 			found.Single = append(found.Single, w.ref())
-		case !p.spread && c.setsNodeName(ctx, w, kinds):
+		case p.together != nil && c.setsNodeName(ctx, w, kinds):
 			found.Pinned = append(found.Pinned, w.ref())
+		case p.together != nil:
+			found.Together = append(found.Together, w.ref())
 		case losesMajority && w.isKind("StatefulSet"):
 			found.Degraded = append(found.Degraded, w.ref())
 		}
 	}
+	found.Attachments = c.findStuckAttachments(ctx, down)
 	return found, nil
 }
 
-func (c *Cluster) readPlacements(ctx context.Context, down []string) (map[workload]placement, error) {
-	pins, err := c.readPins(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (c *Cluster) readPlacements(ctx context.Context, down []string, rooms rooms) (map[workload]placement, error) {
+	evictions := operators.NewEvictions(newOperatorReader(c))
 	placements := map[workload]placement{}
-	err = pods.each(ctx, c, "", metav1.ListOptions{}, func(pod *corev1.Pod) {
-		if !isReplica(pod) {
+	err := pods.each(ctx, c, "", metav1.ListOptions{}, func(pod *corev1.Pod) {
+		rooms.reserve(pod)
+		if !isReplica(pod) || operators.IsSpare(pod) {
 			return
 		}
+
 		w := workloadOf(pod)
 		p := placements[w]
 		p.pods++
 		if ready(pod) {
-			p.ready++
-			p.node = cmp.Or(p.node, pod.Spec.NodeName)
-			p.spread = p.spread || p.node != pod.Spec.NodeName
-			p.affected = p.affected || slices.Contains(down, pod.Spec.NodeName)
-			p.movable = p.movable || !pins.isPinned(pod)
+			p.addReadyPod(pod, slices.Contains(down, pod.Spec.NodeName))
+		}
+		if pod.Spec.RestartPolicy != corev1.RestartPolicyAlways {
+			p.isManaged = true
+			p.shutsDown = evictions.Judge(ctx, pod).ShutsDown
 		}
 		placements[w] = p
 	})
@@ -84,6 +94,18 @@ func (c *Cluster) readPlacements(ctx context.Context, down []string) (map[worklo
 		return nil, c.publicFailure(ctx, "list the pods", err)
 	}
 	return placements, nil
+}
+
+func (p *placement) addReadyPod(pod *corev1.Pod, goesDown bool) {
+	p.ready++
+	p.affected = p.affected || goesDown
+
+	switch {
+	case p.ready == 1:
+		p.together = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name}, Spec: pod.Spec}
+	case p.together != nil && p.together.Spec.NodeName != pod.Spec.NodeName:
+		p.together = nil
+	}
 }
 
 // findSkipped lists each kind once, because a request for each workload would slow down the plan of a large cluster.
@@ -130,59 +152,4 @@ func (c *Cluster) setsNodeName(ctx context.Context, w workload, kinds resources)
 	now, _ := c.readOwner(ctx, w, kinds) // the plan only loses a note
 	name, _, _ := unstructured.NestedString(now.owner.Object, "spec", "template", "spec", "nodeName")
 	return name != ""
-}
-
-// pins has what may tie a pod to its node.
-type pins struct {
-	nodes []labels.Set
-	// claims has the node affinity of each bound volume, by the namespace/name of its claim.
-	claims map[string]*corev1.NodeSelector
-}
-
-func (c *Cluster) readPins(ctx context.Context) (pins, error) {
-	p := pins{claims: map[string]*corev1.NodeSelector{}}
-	err := nodes.each(ctx, c, "", metav1.ListOptions{}, func(n *corev1.Node) { p.nodes = append(p.nodes, n.Labels) })
-	if err != nil {
-		return p, c.publicFailure(ctx, "list the nodes", err)
-	}
-	err = persistentVolumes.each(ctx, c, "", metav1.ListOptions{}, func(v *corev1.PersistentVolume) {
-		if claim := v.Spec.ClaimRef; claim != nil && v.Spec.NodeAffinity != nil {
-			p.claims[claim.Namespace+"/"+claim.Name] = v.Spec.NodeAffinity.Required
-		}
-	})
-	if err != nil {
-		return p, c.publicFailure(ctx, "list the PersistentVolumes", err)
-	}
-	return p, nil
-}
-
-func (p pins) isPinned(pod *corev1.Pod) bool {
-	if p.matchesOneNode(pod.Spec.NodeSelector) {
-		return true
-	}
-	if a := pod.Spec.Affinity; a != nil && a.NodeAffinity != nil && p.requiresOneNode(a.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution) {
-		return true
-	}
-	return slices.ContainsFunc(claimsOf(pod), func(claim string) bool { return p.requiresOneNode(p.claims[pod.Namespace+"/"+claim]) })
-}
-
-// requiresOneNode knows the usual form, which asks for one value of a label or of the node's name.
-func (p pins) requiresOneNode(affinity *corev1.NodeSelector) bool {
-	if affinity == nil || len(affinity.NodeSelectorTerms) != 1 {
-		return false
-	}
-	term := affinity.NodeSelectorTerms[0]
-	return slices.ContainsFunc(slices.Concat(term.MatchFields, term.MatchExpressions), func(r corev1.NodeSelectorRequirement) bool {
-		if r.Operator != corev1.NodeSelectorOpIn || len(r.Values) != 1 {
-			return false
-		}
-		return r.Key == metav1.ObjectNameField || p.matchesOneNode(labels.Set{r.Key: r.Values[0]})
-	})
-}
-
-func (p pins) matchesOneNode(wanted labels.Set) bool {
-	selector := labels.ValidatedSetSelector(wanted)
-	matches := func(node labels.Set) bool { return selector.Matches(node) }
-	first := slices.IndexFunc(p.nodes, matches)
-	return !slices.ContainsFunc(p.nodes[first+1:], matches)
 }

@@ -8,10 +8,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/talos-provision/provision/internal/cluster/workloads"
 )
 
 // DrainOptions are the options of Drain. A drain never evicts static pods and pods of a DaemonSet, and
@@ -26,6 +29,9 @@ type DrainOptions struct {
 	KeepEmptyDir bool
 	// Bare also evicts pods without a controller. Nothing creates them again.
 	Bare bool
+	// AskOperators refuses to drain a node with a pod whose operator will never allow its eviction, such as the only
+	// instance of a CloudNativePG cluster.
+	AskOperators bool
 	// Retry is the time until the next attempt after a budget forbade an eviction. 0 means 5 seconds, as
 	// for kubectl.
 	Retry time.Duration
@@ -45,8 +51,13 @@ const (
 // stays until the others are replaced, if they can run elsewhere. The node should be cordoned before. If
 // pods are left, the error is a *DrainError.
 func (c *Cluster) Drain(ctx context.Context, node string, o DrainOptions) error {
-	d := &drain{cluster: c, node: node, DrainOptions: o}
-	return d.run(ctx)
+	o.Timeout = cmp.Or(o.Timeout, defaultDrain)
+	d := &drain{cluster: c, node: node, DrainOptions: o, clock: workloads.StartDrainClock(o.Timeout), jobTimeout: o.Timeout / 2}
+
+	limited, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+
+	return d.run(ctx, limited)
 }
 
 // drain is one call of Drain.
@@ -57,22 +68,25 @@ type drain struct {
 	// takesLastPod means that no workload can make the drain fail.
 	takesLastPod bool
 
+	clock *workloads.DrainClock
+	// Without progress, a replacement may take startTimeout to become Ready, and a CI job jobTimeout to end.
+	startTimeout, jobTimeout time.Duration
+	// left counts the pods that must still leave.
+	left atomic.Int64
+
 	log *progress
 	// began is by our clock, and cordoned by that of the cluster.
 	began, cordoned time.Time
 	all             []*eviction
 }
 
-func (d *drain) run(ctx context.Context) error {
-	d.Timeout = cmp.Or(d.Timeout, defaultDrain)
+// run works until limited ends, and then uses ctx to explain why.
+func (d *drain) run(ctx, limited context.Context) error {
 	d.Retry = cmp.Or(d.Retry, defaultRetry)
-	limited, cancel := context.WithTimeout(ctx, d.Timeout)
-	defer cancel()
 	d.log = &progress{tell: d.Progress}
-	d.began = time.Now()
 	d.cordoned = d.cluster.readCordonTime(limited, d.node)
 	for _, again := range []bool{false, true} { // a pod may have been bound to the node just before its cordon
-		s, err := d.cluster.snapshot(limited, d.node)
+		s, err := d.awaitCIJobs(limited)
 		if err != nil {
 			return fmt.Errorf("drain the node %s: %w", d.node, err)
 		}
@@ -80,7 +94,8 @@ func (d *drain) run(ctx context.Context) error {
 		if again {
 			leaving = d.omitReturned(leaving)
 		}
-		if refused := findRefusals(leaving, d.DrainOptions); len(refused) > 0 {
+		d.began = time.Now()
+		if refused := s.findRefusals(limited, leaving, d.DrainOptions); len(refused) > 0 {
 			return &DrainError{Node: d.node, Pods: refused, Err: errRefused}
 		}
 		if err := d.evictByWorkload(limited, leaving); err != nil {
@@ -104,9 +119,9 @@ func (s *snapshot) leaving() (leaving []*corev1.Pod) {
 }
 
 // findRefusals returns the pods because of which a drain does not begin.
-func findRefusals(leaving []*corev1.Pod, o DrainOptions) (refused []Blocker) {
+func (s *snapshot) findRefusals(ctx context.Context, leaving []*corev1.Pod, o DrainOptions) (refused []Blocker) {
 	for _, pod := range leaving {
-		if why := refusal(pod, o); why != "" {
+		if why := s.refusal(ctx, pod, o); why != "" {
 			refused = append(refused, Blocker{Pod: nameOf(pod), Node: pod.Spec.NodeName, Why: why, Never: true})
 		}
 	}
@@ -208,7 +223,7 @@ func (d *drain) explain(ctx context.Context, cause error) error {
 	failed := &DrainError{Node: d.node, Err: cause}
 	for _, pod := range s.leaving() {
 		if i := slices.IndexFunc(d.all, func(e *eviction) bool { return e.pod.UID == pod.UID }); i >= 0 {
-			failed.Pods = append(failed.Pods, d.all[i].explain(s, pod))
+			failed.Pods = append(failed.Pods, d.all[i].explain(ctx, s, pod))
 		}
 	}
 	return failed

@@ -15,12 +15,16 @@ type allowance struct {
 	pods int
 	// reason says what the others wait for.
 	reason string
+	ofFlux bool
 }
 
 // readAllowance keeps a majority of the workload's pods Ready while replacements are on their way. Slow pods would then
 // exhaust the timeout, so its second half only keeps the last Ready pod.
 func (wd *workloadDrain) readAllowance(ctx context.Context, next *corev1.Pod) (allowance, error) {
 	all := allowance{pods: len(wd.evictions)}
+	if wd.sharesVolume {
+		return all, nil
+	}
 	now, err := wd.cluster.replicasOf(ctx, wd.workload, wd.kinds)
 	switch {
 	case errors.Is(err, ErrForbidden): // the permissions for `kubectl drain` stay enough
@@ -36,6 +40,9 @@ func (wd *workloadDrain) readAllowance(ctx context.Context, next *corev1.Pod) (a
 	}
 	serving := now.count(ready)
 	starting := slices.DeleteFunc(slices.Clone(now.pods), func(pod corev1.Pod) bool { return !wd.isStartingElsewhere(&pod, next) })
+	if slices.ContainsFunc(starting, mayBecomeReady) {
+		wd.clock.Excuse(wd.startTimeout)
+	}
 	awaited := now.missing()
 	if now.count(isUnschedulable) > 0 { // a StatefulSet creates no further pod while one is pending
 		awaited = 0
@@ -59,7 +66,31 @@ func (wd *workloadDrain) readAllowance(ctx context.Context, next *corev1.Pod) (a
 	if len(starting) > 0 {
 		reason = fmt.Sprintf("%s needs it until the pod %s is Ready: %s", wd.workload, starting[0].Name, unreadyReason(&starting[0]))
 	}
-	return allowance{pods: serving - keep, reason: reason}, nil
+	return allowance{pods: serving - keep, reason: reason, ofFlux: now.isOfFlux()}, nil
+}
+
+// mayBecomeReady is false once a container of the pod has failed.
+func mayBecomeReady(pod corev1.Pod) bool {
+	_, crash := findCrashedContainer(&pod)
+	containers := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
+
+	return crash == nil && !hasRestarted(&pod) && !slices.ContainsFunc(containers, lacksImage)
+}
+
+// findSharedVolume reports whether two of the pods have a volume that only one node can attach. No replacement starts until
+// both have left.
+func (wd *workloadDrain) findSharedVolume(ctx context.Context) bool {
+	var claims []string
+	for _, e := range wd.evictions {
+		for _, name := range claimsOf(e.pod) {
+			if slices.Contains(claims, name) && wd.cluster.isSingleNodeClaim(ctx, e.pod.Namespace, name) {
+				return true
+			}
+		}
+		claims = append(claims, claimsOf(e.pod)...)
+	}
+
+	return false
 }
 
 // isStartingElsewhere is false for a pod that was broken before, and for one of another revision than the pod that

@@ -29,7 +29,7 @@ type eviction struct {
 	granted, gone bool
 	// answer is the API server's last refusal. heldFor is why the drain itself does not ask yet.
 	answer  error
-	heldFor string
+	heldFor allowance
 	// due is the time of the next request, or of the next message about heldFor.
 	due time.Time
 }
@@ -38,20 +38,24 @@ type eviction struct {
 func (e *eviction) isServing() bool { return isReplica(e.pod) && ready(e.pod) }
 
 // explain says why the pod is still there. The API server does not name the budget in a field, so it is looked up.
-func (e *eviction) explain(s *snapshot, pod *corev1.Pod) Blocker {
+func (e *eviction) explain(ctx context.Context, s *snapshot, pod *corev1.Pod) Blocker {
 	b := Blocker{Pod: nameOf(pod), Node: pod.Spec.NodeName, Why: "it was not evicted before the drain ended"}
+	operator := s.evictions.Judge(ctx, pod)
 	switch {
 	case pod.DeletionTimestamp != nil:
 		if stuck, blocked := s.terminating(pod, b); blocked {
 			return stuck
 		}
 		b.Why = describeGracePeriod(pod)
-	case e.heldFor != "":
-		b.Why = e.heldFor + "; to accept its downtime, run `" + workloadOf(pod).ref().SkipCommand() + "`"
+	case operator.Never != "":
+		b.Why = operator.Never
+	case e.heldFor.reason != "":
+		b.Why = e.heldFor.reason + "; to accept its downtime, run `" + workloadOf(pod).ref().SkipCommand(e.heldFor.ofFlux) + "`"
 	case e.answer != nil && !apierrors.HasStatusCause(e.answer, policyv1.DisruptionBudgetCause):
 		b.Why = describeRefusal(e.answer)
 	default:
 		if guarded, blocked := s.guarded(pod, b); blocked {
+			guarded.Never = guarded.Never && operator.Operator == "" // that lifts it once the pod may go
 			return guarded
 		}
 	}
@@ -73,6 +77,8 @@ func describeRefusal(err error) string {
 
 // evictByWorkload moves all workloads at the same time. It returns when each has left the node, or has failed.
 func (d *drain) evictByWorkload(ctx context.Context, leaving []*corev1.Pod) error {
+	d.left.Store(int64(len(leaving)))
+
 	var groups []*workloadDrain
 	for _, pod := range leaving {
 		i := slices.IndexFunc(groups, func(wd *workloadDrain) bool { return wd.workload == workloadOf(pod) })
@@ -101,9 +107,12 @@ type workloadDrain struct {
 	evictions []*eviction
 	// mostPods stands in for the replicas of a custom resource.
 	mostPods int
+	// sharesVolume is true if its pods can only run on the same node.
+	sharesVolume bool
 }
 
 func (wd *workloadDrain) evictPods(ctx context.Context) error {
+	wd.sharesVolume = wd.findSharedVolume(ctx)
 	for {
 		if err := wd.requestEvictions(ctx); err != nil {
 			return err
@@ -143,7 +152,7 @@ func (wd *workloadDrain) requestEvictions(ctx context.Context) error {
 	var failures error
 	for _, e := range serving {
 		if allowed.pods <= 0 {
-			wd.hold(e, allowed.reason)
+			wd.hold(e, allowed)
 			others = nil
 			continue
 		}
@@ -170,17 +179,17 @@ func (wd *workloadDrain) hasEvictedReadyPod() bool {
 	return slices.ContainsFunc(wd.evictions, func(e *eviction) bool { return e.granted && e.isServing() })
 }
 
-func (d *drain) hold(e *eviction, reason string) {
-	e.heldFor = reason
+func (d *drain) hold(e *eviction, why allowance) {
+	e.heldFor = why
 	if time.Now().After(e.due) {
 		e.due = time.Now().Add(d.Retry)
-		d.log.add("pod %s is not evicted yet: %s", nameOf(e.pod), reason)
+		d.log.add("pod %s is not evicted yet: %s", nameOf(e.pod), why.reason)
 	}
 }
 
 // request returns an error unless the eviction is granted, or may be granted later.
 func (d *drain) request(ctx context.Context, e *eviction) error {
-	e.heldFor = ""
+	e.heldFor = allowance{}
 	if e.answer == nil {
 		d.log.add("evicting pod %s", nameOf(e.pod))
 	} else if time.Now().Before(e.due) {
@@ -214,6 +223,7 @@ func (wd *workloadDrain) countLeft(ctx context.Context) (left int, err error) {
 		case err != nil:
 			return 0, fmt.Errorf("evict the pod %s: %w", nameOf(e.pod), err)
 		case e.gone:
+			wd.clock.NoteLeft(int(wd.left.Add(-1)))
 			wd.log.add("pod %s is gone", nameOf(e.pod))
 		default:
 			left++

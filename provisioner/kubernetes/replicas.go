@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/talos-provision/provision/internal/cluster/operators"
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 )
 
@@ -48,7 +49,8 @@ func workloadOf(pod *corev1.Pod) workload {
 	if owner == nil {
 		return workload{}
 	}
-	w := workload{kind: schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind), namespace: pod.Namespace, name: owner.Name}
+	kind := operators.WorkloadKind(schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind))
+	w := workload{kind: kind, namespace: pod.Namespace, name: owner.Name}
 	if name, found := strings.CutSuffix(w.name, "-"+pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey]); found && w.kind.Kind == "ReplicaSet" {
 		w.kind.Kind, w.name = "Deployment", name
 	}
@@ -58,10 +60,15 @@ func workloadOf(pod *corev1.Pod) workload {
 // isActive reports whether a pod is neither finished nor terminating.
 func isActive(pod *corev1.Pod) bool { return pod.DeletionTimestamp == nil && !finished(pod) }
 
-// isReplica reports whether a controller keeps a pod running. The restart policy also tells the pods of pipelines and
-// workflows, which end like those of a Job.
-func isReplica(pod *corev1.Pod) bool {
-	return isActive(pod) && pod.Spec.RestartPolicy == corev1.RestartPolicyAlways && !isStatic(pod) && metav1.GetControllerOf(pod) != nil
+// isReplica reports whether a controller keeps a pod running.
+func isReplica(pod *corev1.Pod) bool { return lifeOf(pod) == operators.Lasts }
+
+func lifeOf(pod *corev1.Pod) operators.Life {
+	if !isActive(pod) || isStatic(pod) {
+		return operators.Ends
+	}
+
+	return operators.LifeOf(pod)
 }
 
 func revisionOf(pod *corev1.Pod) string {
@@ -71,6 +78,8 @@ func revisionOf(pod *corev1.Pod) string {
 // replicas are the active pods of a workload.
 type replicas struct {
 	pods []corev1.Pod
+	// failed is the newest of its pods that has failed, or nil.
+	failed *corev1.Pod
 	// desired is the number that the controller wants, or -1 if it does not say.
 	desired int
 	// owner is empty if the workload is deleted, or is a custom resource that cannot be read.
@@ -88,8 +97,13 @@ func (c *Cluster) replicasOf(ctx context.Context, w workload, kinds resources) (
 		options.LabelSelector = found.selector()
 	}
 	err = pods.each(ctx, c, w.namespace, options, func(pod *corev1.Pod) {
-		if workloadOf(pod) == w && isActive(pod) {
+		isNewer := found.failed == nil || found.failed.CreationTimestamp.Before(&pod.CreationTimestamp)
+		switch {
+		case workloadOf(pod) != w:
+		case isActive(pod):
 			found.pods = append(found.pods, *pod)
+		case pod.Status.Phase == corev1.PodFailed && isNewer:
+			found.failed = pod
 		}
 	})
 	if err != nil {
@@ -124,6 +138,9 @@ func (c *Cluster) readOwner(ctx context.Context, w workload, kinds resources) (r
 		if n, has, _ := unstructured.NestedInt64(owner.Object, path...); has && !w.isCustom() {
 			found.desired = int(n)
 		}
+	}
+	if wanted, known := operators.CountWantedPods(owner); known {
+		found.desired = wanted
 	}
 	return found, nil
 }
@@ -162,6 +179,10 @@ func (r replicas) missing() int { return max(r.desired-len(r.pods), 0) }
 
 func (r replicas) isSkipped() bool {
 	return r.owner.GetAnnotations()[workloads.SkipAnnotation] == "true"
+}
+
+func (r replicas) isOfFlux() bool {
+	return r.owner.GetLabels()["kustomize.toolkit.fluxcd.io/name"] != ""
 }
 
 // isUpdating reports whether the workload is in a rolling update of its own.

@@ -7,6 +7,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/fields"
+
+	"github.com/talos-provision/provision/internal/cluster/operators"
 )
 
 // snapshot has the objects that decide about evictions, at one moment.
@@ -16,6 +18,7 @@ type snapshot struct {
 	budgets []policyv1.PodDisruptionBudget
 	// daemonSets has the existing DaemonSets, by namespace/name.
 	daemonSets map[string]bool
+	evictions  operators.Evictions
 }
 
 // listPodsOn reads the pods of a node, or of all nodes if it is empty.
@@ -50,7 +53,7 @@ func (c *Cluster) snapshot(ctx context.Context, node string) (*snapshot, error) 
 	if err != nil {
 		return nil, err
 	}
-	s := &snapshot{now: time.Now(), pods: found, daemonSets: map[string]bool{}}
+	s := &snapshot{now: time.Now(), pods: found, daemonSets: map[string]bool{}, evictions: operators.NewEvictions(newOperatorReader(c))}
 	sets, err := daemonSets.list(ctx, c, "")
 	if err != nil {
 		return nil, c.publicFailure(ctx, "list the DaemonSets", err)

@@ -214,7 +214,9 @@ var drainOrders = map[string]func(rack){
 			})
 		}
 		r.awaitReady(1)
-		until(r.t, "the repair drains", func(ctx context.Context) bool { return r.api.DrainRegardless(ctx, r.first, 4*time.Second, nil) == nil })
+		until(r.t, "the repair drains", func(ctx context.Context) bool {
+			return r.api.Evict(ctx, r.first, workloads.Drain{Clock: workloads.StartDrainClock(4 * time.Second), Regardless: true}) == nil
+		})
 	},
 	"two drains do not take both pods": func(r rack) {
 		r.deploy("Deployment", 2)

@@ -123,12 +123,15 @@ func entryOf(s approval.Step) approval.Machine {
 	return approval.Machine{Node: s.Node, ID: s.ID, Changes: s.Changes, Target: s.MachineTarget, Losses: s.Losses}
 }
 
+// occasionalRisks are not taken by every step of a rollout that accepts them.
+var occasionalRisks = []approval.Risk{approval.SingleNode, approval.BMCRescue, approval.DegradedStorage}
+
 // stepOf describes a task.
 func (r *Runner) stepOf(t Task) approval.Step {
 	record, kind, reboots := t.Record, r.o.Software.kind(), t.Record.Disruption == DisruptionReboot
 	s := approval.Step{
 		Node: record.Node, ID: record.UUID, Changes: changesOf(kind, reboots), Target: r.o.Target.String(), MachineTarget: targetOf(kind, record.Config, record.Schematic),
-		Risks:  slices.DeleteFunc(r.o.risks(), func(risk approval.Risk) bool { return risk == approval.SingleNode || risk == approval.BMCRescue }),
+		Risks:  slices.DeleteFunc(r.o.risks(), func(risk approval.Risk) bool { return slices.Contains(occasionalRisks, risk) }),
 		Losses: t.Losses,
 	}
 	if reboots && !record.Recovers && record.Role == ControlPlane && r.controlPlanes() == 1 && r.knowsAllRoles() {

@@ -194,7 +194,7 @@ func DrainFindings(node string, budgets, unevictable []string) []Finding {
 	switch {
 	case len(unevictable) > 0:
 		f := Find(CodeBudget, node, "its pods cannot be evicted: %s", strings.Join(unevictable, ", "))
-		f.Blocks, f.Hint = ScopeNode, "delete these pods; --evict-bare-pods evicts pods without a controller"
+		f.Blocks, f.Hint = ScopeNode, "do what the message says for each pod; --evict-bare-pods only helps with those without a controller"
 		return []Finding{f}
 	case len(budgets) > 0:
 		return []Finding{Find(CodeBudget, node, "its pods cannot be evicted now: %s", strings.Join(budgets, ", "))}

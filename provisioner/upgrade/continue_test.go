@@ -73,7 +73,7 @@ func TestNoControlPlaneIsDrainedWhileOneThatWasGivenUpIsCordoned(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3, 0, "v1.13.4")
-		w.boxes["cp-2"].fault = drainStuck
+		w.boxes["cp-2"].fault = keepsCordon
 		o := w.options("v1.13.9")
 		if err := w.confirmed(o); !errors.Is(err, upgrade.ErrFailed) {
 			t.Fatal(err)

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/talos-provision/provision/internal/jobs/await"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
@@ -16,6 +17,9 @@ func (n *node) object() guard.Node {
 	return guard.Node{
 		API: n.r.o.Kubernetes, Name: n.record.KubernetesName, Patience: t.Gate, Call: t.Call, Poll: t.Poll,
 		IgnoresWorkloads: n.r.o.NoWorkloadWait || n.record.Repair, // I24
+		StartTimeout:     t.Verify,
+		Returns:          n.record.Disruption != DisruptionRemoval,
+		OthersAway:       n.r.isAnyNodeDown,
 	}
 }
 
@@ -63,7 +67,53 @@ func drain(ctx context.Context, n *node) (transition, error) {
 		return n.stopFor(ctx, objection)
 	}
 	if err != nil && !lifecycle.IsStoreError(err) {
-		err = Failure(VerdictDrain, "%w", err)
+		err = n.undoDrain(ctx, err)
 	}
 	return transition{State: Drained, Message: message}, err
+}
+
+// isAnyNodeDown leaves out the nodes that wait for their drains or their workloads, or two would wait for each other.
+func (r *Runner) isAnyNodeDown() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for name, unavailable := range r.unavailable {
+		if unavailable && slices.Contains([]State{Drained, Upgrading, Rebooting, Verifying}, r.latest[name].State) {
+			return true
+		}
+	}
+
+	return false
+}
+
+// undoDrain lets a node whose drain cannot end take its pods back (I27), and returns its failure. The next attempt is a new
+// turn. A node that an earlier turn has broken stays cordoned.
+func (n *node) undoDrain(ctx context.Context, cause error) error {
+	if ctx.Err() != nil || n.record.Repair || n.record.Repeated || !n.record.Cordoned {
+		return Failure(VerdictDrain, "%w", cause)
+	}
+
+	// After a kill, this step cordons the node again.
+	undoing := transition{State: Gated, Step: stepCordoning, Message: "uncordoning it, because its drain cannot end: " + cause.Error()}
+	if err := n.enter(ctx, undoing); err != nil {
+		return err
+	}
+	if err := n.object().Uncordon(ctx); err != nil {
+		return Failure(VerdictDrain, "%w; it is still cordoned: %w", cause, err)
+	}
+
+	outcome := "it is schedulable again"
+	err := n.awaitWorkloads(ctx)
+	if short, timedOut := errors.AsType[*guard.WorkloadError](err); timedOut {
+		outcome += ", but " + short.Problem
+	} else if err != nil {
+		return err
+	}
+
+	undone := transition{State: Gated, Message: outcome, Change: func(r *Record) { r.Cordoned = false }}
+	if err := n.enter(ctx, undone); err != nil {
+		return err
+	}
+
+	return Failure(VerdictDrain, "%w; %s", cause, outcome)
 }

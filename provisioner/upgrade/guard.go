@@ -67,8 +67,8 @@ func (n *node) regate(ctx context.Context) error {
 		return err
 	}
 	now := approval.Now{Unhealthy: textsOf(found)}
-	for _, c := range n.r.failedChecks(ctx, []Record{n.record}) {
-		now.FailedChecks = append(now.FailedChecks, c.Finding().Text)
+	for _, o := range n.r.findObstacles(ctx, []Record{n.record}, !n.task.Dead) {
+		now.FailedChecks = append(now.FailedChecks, o.finding.Text)
 	}
 	return n.r.authorize(ctx, n.task, n.began, now)
 }

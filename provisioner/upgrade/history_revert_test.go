@@ -76,7 +76,7 @@ func TestI19ACommitAloneHealsAFailedUpgrade(t *testing.T) {
 				h.with(func() { b.fault = tt.fault })
 				h.commitTalos(tt.bad)
 				failed := h.run.ID
-				if !b.k.Ours || h.boxes["w-1"].version != tt.bad {
+				if h.records[tt.node].State != upgrade.Failed || b.k.Ours == (tt.fault == drainStuck) || h.boxes["w-1"].version != tt.bad {
 					t.Fatalf("the upgrade has not failed on %s: %+v", tt.node, h.records)
 				}
 				h.with(func() { b.fault, b.flips = noFault, func(b *box) { b.unready = false } }) // the version was the cause

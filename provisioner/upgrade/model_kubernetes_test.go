@@ -95,7 +95,7 @@ func (k kube) Drain(ctx context.Context, node string, _ time.Duration, progress 
 		if b.installs > 0 && b.staged != "" {
 			k.blame("%s is drained after its installation", b.Name)
 		}
-		if b.fault == drainStuck || b.crashing() == badKubelet { // without a kubelet, no pod ends
+		if b.fault == drainStuck || b.fault == keepsCordon || b.crashing() == badKubelet { // without a kubelet, no pod ends
 			return errStuck
 		}
 		return nil
@@ -119,6 +119,9 @@ func (k kube) Attached(ctx context.Context, node string) (volumes []string, err 
 
 func (k kube) Uncordon(ctx context.Context, node string) error {
 	return k.do(ctx, "Uncordon", node, func() error {
+		if k.box(node).fault == keepsCordon {
+			return errors.New("denied by a webhook")
+		}
 		if b := k.box(node); b.k.Ours {
 			b.k.Unschedulable, b.k.Ours, b.why, b.leftCordoned = false, false, "", false
 		}

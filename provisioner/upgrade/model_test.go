@@ -47,6 +47,7 @@ const (
 	staysUnready     fault = "boots and never gets ready"
 	refusesLifecycle fault = "has no LifecycleService"
 	drainStuck       fault = "pods do not move away"
+	keepsCordon      fault = "pods do not move away, and it cannot be uncordoned"
 	busy             fault = "installs already, for a while"
 	refusesReboot    fault = "does not take the order to reboot"
 	swapped          fault = "another machine takes its address"
@@ -81,6 +82,7 @@ type box struct {
 	budgets               []string
 	unregistered          bool      // its kubelet registers no node
 	detached              time.Time // until then a volume is attached to it
+	detachAwaited         time.Time // until then a rollout must wait for that
 	orders, installs      int
 	cycles                int
 	busyUntil             time.Time
@@ -264,7 +266,7 @@ func (w *world) blame(format string, args ...any) {
 
 // takenDown checks what must hold when the controller orders what takes a node down.
 func (w *world) takenDown(b *box) {
-	if time.Now().Before(b.detached) {
+	if time.Now().Before(b.detached) && time.Now().Before(b.detachAwaited) {
 		w.blame("%s is taken down with a volume that no other node can attach then", b.Name)
 	}
 	if !w.habits.guards(b.Name) {

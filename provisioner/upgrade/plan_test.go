@@ -311,8 +311,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 		upgrade.CodePending: true, upgrade.CodeManifestsSkipped: true, upgrade.CodeInstallUnapplied: true,
 		// Of the contents of an image, in the tests of the command.
 		upgrade.CodeKernelArgsIgnored: true, upgrade.CodeExtensionUnknown: true,
-		// In workloads_test.go.
-		upgrade.CodeDowntime: true,
+		// In workloads_test.go and storage_test.go.
+		upgrade.CodeDowntime: true, upgrade.CodeStorageDegraded: true,
 		// In convergence_test.go and etcdspace_test.go.
 		upgrade.CodeNotVerified: true, upgrade.CodeTwoCommits: true, upgrade.CodeEtcdFull: true,
 		// In resume_test.go, compatibility_test.go and the tests of the command.

@@ -87,7 +87,7 @@ func TestI17APreemptedTurnIsDrainedAgainIfTheConfigChangeHasUncordonedItsNode(t 
 	for config, staysCordoned := range map[string]bool{"new/": true, "/new": false} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 3, 1, "v1.13.4")
-			w.boxes["w-1"].fault = drainStuck
+			w.boxes["w-1"].fault = keepsCordon
 			continued, change := failRollout(w, config)
 			w.boxes["w-1"].fault = noFault
 

@@ -97,9 +97,10 @@ const (
 	CodeNodeDoubled       Code = "node-doubled"               // a second Node object has the address of the node
 	CodeNodeForeign       Code = "node-foreign"               // Kubernetes has a node that is not in the inventory. It is skipped, and does not block other nodes
 	CodeCordoned          Code = "cordoned-by-others"         // someone else cordoned the node
-	CodeBudget            Code = "disruption-budget"          // a PodDisruptionBudget currently blocks the eviction of some pods; the message names them. Pods that cannot be evicted, such as those without a controller, hold their node
+	CodeBudget            Code = "disruption-budget"          // a PodDisruptionBudget currently blocks the eviction of some pods; the message names them. Pods that can never be evicted, such as those without a controller or the only instance of a database, hold their node
 	CodeServesAPI         Code = "serves-kubernetes-api"      // provision reaches the Kubernetes API at this node
-	CodeDowntime          Code = "downtime"                   // these workloads have one Ready pod, are tied to one node, are StatefulSets that will lose their majority, or are not awaited. In a result, they have not come back
+	CodeDowntime          Code = "downtime"                   // these workloads have one Ready pod, have all their pods on one node, are VMs that do not migrate, are StatefulSets that will lose their majority, or are not awaited. In a result, they have not come back
+	CodeStorageDegraded   Code = "storage-degraded"           // data of Rook, Longhorn or Piraeus lacks a copy, or its state cannot be read. A job that has begun waits for it
 	CodeSingleNode        Code = "single-node"                // the node is the only control plane
 	CodeCanaryUnknown     Code = "canary-unknown"             // a canary is not a node of the cluster, or would be skipped
 	CodeCanaryHeld        Code = "canary-held"                // a canary has pods that cannot be evicted
@@ -116,7 +117,7 @@ const (
 	CodeEtcdFull          Code = "etcd-full"                  // etcd has raised NOSPACE, and a defragmentation would not free enough
 	CodeExpires           Code = "certificate-expires"        // a CA of the cluster expires within 30 days
 	CodeExpired           Code = "certificate-expired"        // a CA of the cluster has expired
-	CodeCheckPassed       Code = "check-passed"               // a custom check passes
+	CodeCheckPassed       Code = "check-passed"               // a custom check passes, or the rollout will wait for this storage
 	CodeCheckFailed       Code = "check-failed"               // a custom check did not pass within its timeout. In a plan this blocks nothing, because the rollout waits for the check
 	CodeHookFailed        Code = "hook-failed"                // a custom hook failed
 	CodeSnapshot          Code = "snapshot-failed"            // the etcd snapshot failed, or its storage is full or unreachable, so no control plane is changed
@@ -164,7 +165,7 @@ const (
 
 	// These codes say what a change of machine configs has left without an effect.
 	CodePending          Code = "pending"           // nodes have a key of their machine config, but it has had no effect yet; the message says what it needs
-	CodeNotVerified      Code = "not-verified"      // try mode has no check for the effect of these keys, or the probe pod cannot run
+	CodeNotVerified      Code = "not-verified"      // try mode has no check for the effect of these keys, the probe pod cannot run, or nothing checks some storage
 	CodeTwoCommits       Code = "manifests-last"    // the rollout changes both the kubelet and the manifests, which reach the cluster after the workers
 	CodeManifestsSkipped Code = "manifests-skipped" // the rollout does not apply the manifests, so their changes stay pending
 )
@@ -233,9 +234,10 @@ var reasons = map[Code]reason{
 	CodeNodeDoubled:       {ScopeNote, advice.Text("delete the old Node object with `kubectl delete node`; a changed hostname leaves one behind (siderolabs/talos#10760)")},
 	CodeNodeForeign:       {ScopeNote, advice.Text("add it to the inventory to include it in rollouts")},
 	CodeCordoned:          {ScopeNote, advice.Text("it stays cordoned, because provision only uncordons what it cordoned itself")},
-	CodeBudget:            {ScopeNote, advice.Text("nothing, if an operator lifts the budget after the cordon; otherwise the drain waits for upgrade.drainTimeout, and fails; the budget may be protecting data, so wait until its application has recovered or has another replica, or add a check to upgrade.checks")},
+	CodeBudget:            {ScopeNote, advice.Text("nothing, if an operator lifts the budget after the cordon; otherwise the drain is undone after upgrade.drainTimeout; the budget may be protecting data, so wait until its application has recovered or has another replica, or add a check to upgrade.checks")},
 	CodeServesAPI:         {ScopeNote, advice.Text("to reach Kubernetes during its turn, pass a --kubeconfig with an address that several control planes share")},
 	CodeDowntime:          {ScopeNote, advice.Text("nothing, if they may be down; otherwise first give them another Ready replica on another node, or remove the annotation that the note names")},
+	CodeStorageDegraded:   {ScopeRun, advice.Text("wait until it has recovered, or repair it; --accept-degraded-storage accepts that a node may take the last copy down")},
 	CodeSingleNode:        {ScopeRun, advice.Text("use --single-node to accept that etcd and the Kubernetes API are unavailable while it reboots")},
 	CodeCanaryUnknown:     {ScopeRun, advice.Text("with --canary, name nodes of this cluster that are part of the rollout")},
 	CodeCanaryHeld:        {ScopeRun, advice.Text("delete these pods, or choose another canary")},

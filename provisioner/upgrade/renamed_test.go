@@ -51,7 +51,7 @@ func TestI11ARolloutOnlyContinuesAfterHarmlessRenames(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, 3, 3, "v1.13.4")
-				w.boxes["w-1"].fault = drainStuck
+				w.boxes["w-1"].fault = keepsCordon
 				o := w.options("v1.13.9")
 				o.Exclude = []string{"cp-2"}
 				if _, err := w.upgrade(o); err == nil {

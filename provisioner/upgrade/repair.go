@@ -262,7 +262,7 @@ func (e *rollout) resume(ctx context.Context) (repairing bool, err error) {
 
 // repairHint completes the hint of a failure that the new config may have caused.
 func (r Record) repairHint() string {
-	if !r.mayRunConfig() || !slices.Contains([]Verdict{VerdictNotReady, VerdictUnfit, VerdictStranded, VerdictWorkloads}, r.Verdict) {
+	if !r.mayRunConfig() || !slices.Contains([]Verdict{VerdictNotReady, VerdictUnfit, VerdictStranded, VerdictWorkloads, VerdictStorage}, r.Verdict) {
 		return ""
 	}
 	return "; if the new config is the cause, revert or fix it, and " + advice.ConfigApply.Of(r.Cluster).Inline() + " repairs the node"

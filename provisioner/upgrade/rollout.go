@@ -166,7 +166,7 @@ func (e *rollout) fill(ctx context.Context) (waits bool, err error) {
 	if len(tasks) == 0 || tasks[0].wave > 0 { // a wave begins when no task runs
 		return false, nil
 	}
-	if len(plan.Blocked()) > 0 || len(e.health(ctx, plan.survey)) > 0 || len(e.failedChecks(ctx, recordsOf(tasks))) > 0 {
+	if len(plan.Blocked()) > 0 || len(e.health(ctx, plan.survey)) > 0 || len(e.findObstacles(ctx, recordsOf(tasks), true)) > 0 {
 		return true, nil
 	}
 	if e.hasFailed() { // while the guards were asked

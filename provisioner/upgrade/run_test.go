@@ -232,7 +232,7 @@ func TestWaitsUntilVolumesAreDetached(t *testing.T) {
 		says  string
 	}{
 		{"soon", 2 * time.Minute, nil, upgrade.VerdictUpgraded, waits},
-		{"never", time.Hour, nil, upgrade.VerdictDrain, waits},
+		{"never", time.Hour, nil, upgrade.VerdictUpgraded, "drained; these volumes stay attached"},
 		{"nobody may look", 0, upgrade.ErrVolumesHidden, upgrade.VerdictUpgraded, "drained; it is unknown"},
 		{"the API is away", 0, errors.New("refused"), upgrade.VerdictDrain, ""},
 	} {
@@ -243,6 +243,7 @@ func TestWaitsUntilVolumesAreDetached(t *testing.T) {
 				w.onCall = func(name, _ string) {
 					if b := w.boxes["w-1"]; name == "Cordon" && b.detached.IsZero() {
 						b.detached = time.Now().Add(tt.takes)
+						b.detachAwaited = time.Now().Add(5 * time.Minute)
 					}
 				}
 				w.broken["Attached"] = tt.err
@@ -251,7 +252,7 @@ func TestWaitsUntilVolumesAreDetached(t *testing.T) {
 				if r.Verdict != tt.want || (err == nil) != (tt.want == upgrade.VerdictUpgraded) {
 					t.Errorf("%v: %s %s", err, r.Verdict, r.Error)
 				}
-				if tt.want == upgrade.VerdictDrain && (w.boxes["w-1"].installs != 0 || tt.err == nil && !strings.Contains(r.Error, "pv-17")) {
+				if tt.want == upgrade.VerdictDrain && w.boxes["w-1"].installs != 0 {
 					t.Errorf("%d installations: %s", w.boxes["w-1"].installs, r.Error)
 				}
 				told := slices.ContainsFunc(w.events, func(e store.Event) bool { return e.Node == "w-1" && strings.HasPrefix(e.Message, tt.says) })

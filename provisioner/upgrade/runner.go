@@ -125,6 +125,7 @@ func (r *Runner) Plan(ctx context.Context) (plan Plan, err error) {
 	plan.Findings = append(plan.Findings, r.checkFindings(ctx, plan)...)
 	plan.Findings = append(plan.Findings, r.planProbePod(ctx, plan)...)
 	plan.Findings = append(plan.Findings, r.planDowntime(ctx, plan)...)
+	plan.Findings = append(plan.Findings, r.planStorage(ctx, plan, run)...)
 	if kind := run.Software.kind(); other {
 		plan.Findings = append(plan.Findings, unfinishedFinding(run))
 	} else if kept := namesExcept(run.Excluded, unselected); len(kept) > 0 {

@@ -54,30 +54,60 @@ func (r *Runner) checkFindings(ctx context.Context, plan Plan) []Finding {
 	return found
 }
 
-// awaitChecks waits until the user's checks pass for some nodes. It returns the failed checks when the patience of
-// one is over. The patience is counted from since, and only while no other node is unavailable.
+// obstacle is a failing check, or storage that has not recovered.
+type obstacle struct {
+	finding  Finding
+	patience time.Duration
+	// left is as in guard.Obstacle.
+	left int
+}
+
+// findObstacles runs the user's checks once, and asks the storage if a node goes down.
+func (r *Runner) findObstacles(ctx context.Context, nodes []Record, withStorage bool) (found []obstacle) {
+	for _, c := range r.o.Custom.Look(ctx, namesOf(nodes)) {
+		if c.Err != nil {
+			found = append(found, obstacle{finding: c.Finding(), patience: c.Patience})
+		}
+	}
+	if !withStorage || !slices.ContainsFunc(nodes, Record.needsStorage) {
+		return found
+	}
+
+	if degraded := r.findStorageObstacle(ctx); degraded != nil {
+		found = append(found, *degraded)
+	}
+
+	return found
+}
+
+// awaitChecks waits until some nodes may begin their turns. It returns the obstacles when the patience of one is over.
 func (r *Runner) awaitChecks(ctx context.Context, since time.Time, nodes []Record) (found []Finding, waited bool, err error) {
-	waited, err = guard.Wait{
-		Since: since, Poll: r.o.Timeouts.Poll,
-		OthersAway: func() bool { return r.othersUnavailable(namesOf(nodes)) },
-		Tell:       func(message string) error { return r.announce(ctx, nodes, message) },
-		Look: func(ctx context.Context) (obstacles []guard.Obstacle, _ error) {
-			found = nil
-			for _, c := range r.failedChecks(ctx, nodes) {
-				found, obstacles = append(found, c.Finding()), append(obstacles, guard.Obstacle{Text: c.Finding().Text, Patience: c.Patience})
-			}
-			return obstacles, nil
-		},
-	}.Await(ctx)
+	tell := func(message string) error { return r.announce(ctx, nodes, message) }
+	found, waited, err = r.awaitObstacles(ctx, guard.Wait{Since: since, Tell: tell}, nodes, true)
 	if err != nil || len(found) == 0 {
 		return nil, waited, err
 	}
+
 	return found, waited, r.hold(ctx, nodes, found[0])
 }
 
-// failedChecks runs the user's checks once.
-func (r *Runner) failedChecks(ctx context.Context, nodes []Record) []Checked {
-	return slices.DeleteFunc(r.o.Custom.Look(ctx, namesOf(nodes)), func(c Checked) bool { return c.Err == nil })
+// awaitObstacles only counts the patience while no other node is unavailable.
+func (r *Runner) awaitObstacles(ctx context.Context, w guard.Wait, nodes []Record, withStorage bool) (found []Finding, waited bool, err error) {
+	w.Poll = r.o.Timeouts.Poll
+	w.OthersAway = func() bool { return r.othersUnavailable(namesOf(nodes)) }
+	w.Look = func(ctx context.Context) (obstacles []guard.Obstacle, _ error) {
+		found = nil
+		for _, o := range r.findObstacles(ctx, nodes, withStorage) {
+			found = append(found, o.finding)
+			obstacles = append(obstacles, guard.Obstacle{Text: o.finding.Text, Patience: o.patience, Left: o.left})
+		}
+
+		return obstacles, nil
+	}
+
+	waited, err = w.Await(ctx)
+
+	return found, waited, err
 }
 
 func namesOf(nodes []Record) []string {
@@ -88,14 +118,24 @@ func namesOf(nodes []Record) []string {
 	return names
 }
 
-// checkAfter waits until the user's checks pass after the upgrade of the node.
+// checkAfter waits until the user's checks pass after the upgrade of the node, and its data has recovered.
 func (n *node) checkAfter(ctx context.Context) error {
 	n.r.rest(n.record.Node)
-	found, _, err := n.r.awaitChecks(ctx, time.Now(), []Record{n.record})
-	if err == nil && len(found) > 0 {
-		err = Failure(VerdictUnfit, "the change was applied, but %s", textOf(found))
+	tell := func(message string) error {
+		defer n.r.rest(n.record.Node)
+
+		return n.enterStep(ctx, step(n.record.Step), message, nil)
 	}
-	return err
+
+	found, _, err := n.r.awaitObstacles(ctx, guard.Wait{Since: time.Now(), Tell: tell}, []Record{n.record}, !n.r.o.NoWorkloadWait)
+	switch {
+	case err != nil || len(found) == 0:
+		return err
+	case found[0].Code == CodeStorageDegraded:
+		return Failure(VerdictStorage, "%s", textOf(found))
+	}
+
+	return Failure(VerdictUnfit, "the change was applied, but %s", textOf(found))
 }
 
 // noCustom is for clusters without checks and hooks of the user.

@@ -31,7 +31,7 @@ const (
 	VerdictWrongCluster   Verdict = "wrong cluster"         // a node of another cluster responds at its address
 	VerdictOtherMachine   Verdict = "other machine"         // another machine responds at its address, with another SMBIOS UUID
 	VerdictCordon         Verdict = "cordon failed"         // Kubernetes did not accept the cordon
-	VerdictDrain          Verdict = "drain failed"          // some pods were not evicted before the timeout, or some volumes were not detached; the message names them. Nothing was installed
+	VerdictDrain          Verdict = "drain failed"          // the drain made no progress for its timeout; the message names the pods that stay. Nothing was installed, and the node was uncordoned
 	VerdictUncordon       Verdict = "uncordon failed"       // it runs the target, but could not be uncordoned
 	VerdictNetBoot        Verdict = "network boot failed"   // with `--method pxe`: it did not boot the target from the network
 	VerdictComponent      Verdict = "component not up"      // a Kubernetes component did not start at its new version before the timeout, or the node rejected the change
@@ -44,6 +44,7 @@ const (
 	VerdictWipe           Verdict = "wipe failed"           // `provision wipe` could not wipe a disk, or Talos still finds something on it
 	VerdictDefrag         Verdict = "defrag failed"         // an etcd member could not be defragmented, or NOSPACE could not be disarmed
 	VerdictWorkloads      Verdict = "workload not ready"    // the node is healthy with its change, but a workload that had a Ready pod there has fewer than before; the message names the pod
+	VerdictStorage        Verdict = "storage not recovered" // the node is healthy with its change, but replicated data is less redundant than before; the message names it
 	VerdictUnfit          Verdict = "cluster unfit"         // etcd or Kubernetes did not become healthy within the timeout, before or after the node's change
 )
 
@@ -86,6 +87,7 @@ var remedies = map[Verdict]remedy{
 	VerdictWipe:           {advice.Format("when that is fixed, %s continues the wipe", resumeHint), ""},
 	VerdictDefrag:         {advice.Format("check %s and %s, and run %s again", advice.Talosctl("etcd", "status"), advice.Talosctl("logs", "etcd"), advice.Defrag.OnCluster()), ""},
 	VerdictWorkloads:      {advice.Format("once the workload is fixed or accepted, %s continues without rebooting this node again", resumeHint), ""},
+	VerdictStorage:        {advice.Format("repair the storage; %s waits for it again, and does not reboot this node again; to go on with fewer copies, run %s", resumeHint, advice.Resume.OnCluster("--accept-degraded-storage")), ""},
 	VerdictUnfit:          {advice.Format("make the cluster healthy first; %s checks again", resumeHint), ""},
 }
 

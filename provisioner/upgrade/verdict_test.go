@@ -38,6 +38,7 @@ var verdictCases = []struct {
 	{"never ready", staysUnready, "v1.13.4", false, upgrade.VerdictNotReady, "is not ready", 1, 1},
 	{"another machine at its address", swapped, "v1.13.4", false, upgrade.VerdictOtherMachine, "uuid-of-another", 1, 1},
 	{"drain failed before the installation (siderolabs/talos#9882)", drainStuck, "v1.13.4", false, upgrade.VerdictDrain, "default/web-0", 1, 1},
+	{"drain failed, and cannot be undone", keepsCordon, "v1.13.4", false, upgrade.VerdictDrain, "denied by a webhook", 1, 1},
 	{"reboot refused", refusesReboot, "v1.13.4", false, upgrade.VerdictNeverRebooted, "locked", 1, 1},
 }
 
@@ -63,8 +64,10 @@ func TestVerdicts(t *testing.T) {
 				if quoted := strings.Contains(record.Error, "installing factory."); quoted != (c.verdict == upgrade.VerdictInstaller) {
 					t.Errorf("the installer is quoted: %t, in %q", quoted, record.Error)
 				}
-				if !b.k.Ours || !strings.Contains(b.why, string(c.verdict)) || !slices.Equal(result.Cordoned(), []string{"w-1"}) {
-					t.Errorf("the failed node stays cordoned with the reason: %+v %q %v", b.k, b.why, result.Cordoned())
+				hasReason := b.k.Ours && strings.Contains(b.why, string(c.verdict)) && slices.Equal(result.Cordoned(), []string{"w-1"})
+				isGivenBack := !b.k.Unschedulable && len(result.Cordoned()) == 0
+				if wantBack := c.fault == drainStuck; hasReason == wantBack || isGivenBack != wantBack {
+					t.Errorf("only an undone drain leaves no cordon with the reason: %+v %q %v", b.k, b.why, result.Cordoned())
 				}
 				for name, other := range w.boxes {
 					if name != "w-1" && (other.installs > 0 || other.k.Unschedulable) {

@@ -179,13 +179,7 @@ func (r *Runner) planDowntime(ctx context.Context, plan Plan) []Finding {
 			return nil
 		}
 	}
-	var down []string
-	for _, p := range plan.with(ActionUpgrade) {
-		if k := p.machine.Kubernetes; k != nil && len(p.Stops) > 0 && plan.Reboots > 0 {
-			down = append(down, k.Name)
-		}
-	}
-	texts := guard.DescribeDowntime(ctx, r.o.Kubernetes, down)
+	texts := guard.DescribeDowntime(ctx, r.o.Kubernetes, plan.listRebootedNodes())
 	found := make([]Finding, 0, len(texts))
 	for _, text := range texts {
 		found = append(found, Find(CodeDowntime, "", "%s", text))

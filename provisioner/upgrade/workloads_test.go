@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -23,6 +24,9 @@ type database struct {
 	fewest    int
 	bare      string // a Node with a pod that cannot be evicted
 	forbidden bool
+	// evict and storage may be nil.
+	evict   func(context.Context, string, workloads.Drain) error
+	storage func() workloads.Storage
 }
 
 func newDatabase(t *testing.T) (*database, upgrade.Options) {
@@ -58,8 +62,26 @@ func (d *database) Drain(ctx context.Context, node string, _ time.Duration, _ fu
 	})
 }
 
-func (d *database) DrainRegardless(ctx context.Context, node string, timeout time.Duration, progress func(string)) error {
-	return d.Drain(ctx, node, timeout, progress)
+func (d *database) Evict(ctx context.Context, node string, o workloads.Drain) error {
+	if d.evict != nil {
+		return d.evict(ctx, node, o)
+	}
+
+	return d.Drain(ctx, node, o.Clock.Timeout(), o.Progress)
+}
+
+func (*database) IsOnlyWorker(context.Context, string) bool { return false }
+
+func (d *database) ReadStorage(context.Context, maintenance.Checks) (now workloads.Storage) {
+	if d.storage != nil {
+		d.with(func() { now = d.storage() })
+	}
+
+	return now
+}
+
+func (*database) FindUncheckedDrivers(context.Context, maintenance.Checks, []string) ([]string, error) {
+	return nil, nil
 }
 
 func (d *database) Uncordon(ctx context.Context, node string) error {

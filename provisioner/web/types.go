@@ -22,6 +22,8 @@ type RunRequest struct {
 	AcceptDataLoss bool `json:"acceptDataLoss,omitempty"`
 	// OutsideWindow allows the reinstallation of working nodes outside of the maintenance windows.
 	OutsideWindow bool `json:"outsideWindow,omitempty"`
+	// AcceptDegradedStorage accepts what replicated storage lacks now. A job still waits for whatever else is missing.
+	AcceptDegradedStorage bool `json:"acceptDegradedStorage,omitempty"`
 	// NoDrain reinstalls working nodes without cordon, drain and Kubernetes API.
 	NoDrain bool `json:"noDrain,omitempty"`
 	// EvictBarePods lets the drain of a working node evict pods without a controller.
@@ -253,6 +255,8 @@ type RemovalRequest struct {
 	NoSnapshot bool `json:"noSnapshot,omitempty"`
 	// OutsideWindow allows the removal of a living node outside of the maintenance windows.
 	OutsideWindow bool `json:"outsideWindow,omitempty"`
+	// AcceptDegradedStorage accepts what replicated storage lacks now. A job still waits for whatever else is missing.
+	AcceptDegradedStorage bool `json:"acceptDegradedStorage,omitempty"`
 	// Digest names the confirmed plan. If it is given, the removal refuses to destroy anything else.
 	Digest string `json:"digest,omitempty"`
 }

@@ -57,6 +57,8 @@ type UpgradeRequest struct {
 	NoSnapshot bool `json:"noSnapshot,omitempty"`
 	// OutsideWindow allows work outside of the maintenance windows.
 	OutsideWindow bool `json:"outsideWindow,omitempty"`
+	// AcceptDegradedStorage accepts what replicated storage lacks now. A job still waits for whatever else is missing.
+	AcceptDegradedStorage bool `json:"acceptDegradedStorage,omitempty"`
 	// Continue continues an unfinished upgrade.
 	Continue       bool   `json:"continue,omitempty"`
 	GateTimeout    string `json:"gateTimeout,omitempty"`

@@ -35,6 +35,8 @@ type WipeRequest struct {
 	// SkipChecks does not run upgrade.checks, which may fail until the disk is in use again.
 	SkipChecks    bool `json:"skipChecks,omitempty"`
 	OutsideWindow bool `json:"outsideWindow,omitempty"`
+	// AcceptDegradedStorage accepts what replicated storage lacks now. A job still waits for whatever else is missing.
+	AcceptDegradedStorage bool `json:"acceptDegradedStorage,omitempty"`
 	// These fields are as for a reboot.
 	NoDrain       bool   `json:"noDrain,omitempty"`
 	NoHealth      bool   `json:"noHealth,omitempty"`

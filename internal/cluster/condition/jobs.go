@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -287,6 +288,9 @@ func (f Facts) describeObstacle(r web.Rollout, o web.Obstacle) web.Blocker {
 	case upgrade.CodeDowngrade:
 		b.Step = f.startRollout(r).Noting("only an operator may downgrade these nodes")
 		b.Instead = []advice.Step{advice.ByHand("commit the version that they run").If("to keep it")}
+	case upgrade.CodeStorageDegraded:
+		b.Step = f.startRollout(r).After("wait until the storage has recovered, or repair it")
+		b.Instead = []advice.Step{f.startRollout(r).Via("--" + string(approval.DegradedStorage)).If("to accept that a node may take the last copy down")}
 	case upgrade.CodeSingleNode:
 		b.Step = f.startRollout(r).Noting(o.Hint)
 	default:

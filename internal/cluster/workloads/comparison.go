@@ -34,6 +34,8 @@ type Shortage struct {
 	Reason string
 	// Crashed is the container whose log has more, or "".
 	Crashed string
+	// OfFlux is true if a Kustomization applies the workload.
+	OfFlux bool
 }
 
 func (s Shortage) String() string {
@@ -85,13 +87,13 @@ func (c Comparison) Advise() string {
 	if c.Cordoned && first.Pod != "" && first.PodNode == "" {
 		advice = "the pod may need this node, which someone else has cordoned: " + wording.InlineCommand("kubectl", "uncordon", c.Node)
 	}
-	return advice + "; to accept that this workload may go down on every node, in all rollouts until you remove the annotation, run `" + first.SkipCommand() + "`"
+	return advice + "; to accept that this workload may go down on every node, in all rollouts until you remove the annotation, run `" + first.SkipCommand(first.OfFlux) + "`"
 }
 
-func joinFirst[T fmt.Stringer](items []T, most int, separator string) string {
+func joinFirst[T any](items []T, most int, separator string) string {
 	texts := make([]string, 0, most+1)
 	for _, item := range items[:min(len(items), most)] {
-		texts = append(texts, item.String())
+		texts = append(texts, fmt.Sprint(item))
 	}
 	if more := len(items) - most; more > 0 {
 		texts = append(texts, fmt.Sprintf("and %d more", more))

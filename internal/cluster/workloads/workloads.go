@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/inventory/maintenance"
 )
 
 // SkipAnnotation with the value "true" on a workload accepts that it has fewer Ready pods.
@@ -27,8 +28,14 @@ type API interface {
 	FindDowntime(ctx context.Context, nodes []string) (Downtime, error)
 	// FindUnevictable returns the pods for which the drain of a node would be refused.
 	FindUnevictable(ctx context.Context, node string) ([]string, error)
-	// DrainRegardless is a drain that in the end also evicts a last Ready pod whose replacements do not start.
-	DrainRegardless(ctx context.Context, node string, timeout time.Duration, progress func(string)) error
+	// Evict is a drain that takes as long as it makes progress.
+	Evict(ctx context.Context, node string, d Drain) error
+	// IsOnlyWorker reports whether no other node takes an ordinary pod. It is false if that is unknown.
+	IsOnlyWorker(ctx context.Context, node string) bool
+	// ReadStorage asks the storage operators that none of the user's checks asks.
+	ReadStorage(ctx context.Context, own maintenance.Checks) Storage
+	// FindUncheckedDrivers names the CSI drivers on these nodes whose data nothing checks.
+	FindUncheckedDrivers(ctx context.Context, own maintenance.Checks, nodes []string) ([]string, error)
 }
 
 // Source is a Kubernetes client with an API. The released interfaces of such clients cannot get further methods.
@@ -52,9 +59,15 @@ type Ref struct {
 
 func (r Ref) String() string { return r.Kind + " " + r.Namespace + "/" + r.Name }
 
-// SkipCommand returns the command that sets SkipAnnotation.
-func (r Ref) SkipCommand() string {
-	return wording.Command("kubectl", "annotate", "--overwrite", "--namespace", r.Namespace, r.formatResource(), SkipAnnotation+"=true")
+// SkipCommand returns the command that sets SkipAnnotation. From its own objects, Flux removes what kubectl has added, except
+// for one field manager (kustomize-controller, docs/spec/v1/kustomizations.md).
+func (r Ref) SkipCommand(ofFlux bool) string {
+	words := []string{"kubectl", "annotate", "--overwrite", "--namespace", r.Namespace, r.formatResource(), SkipAnnotation + "=true"}
+	if ofFlux {
+		words = append(words, "--field-manager=flux-client-side-apply")
+	}
+
+	return wording.Command(words...)
 }
 
 // UnskipCommand returns the command that removes SkipAnnotation.
@@ -91,17 +104,23 @@ type Count struct {
 	Ready      int   `json:"ready,omitempty"`
 	Desired    int   `json:"desired,omitempty"`
 	Generation int64 `json:"generation,omitempty"`
+	// MayEnd is true if only a replacement shows that its pods are meant to last.
+	MayEnd bool `json:"mayEnd,omitempty"`
 }
 
 // Downtime names the workloads that a rollout cannot keep available.
 type Downtime struct {
 	// Single have one Ready pod, Pinned can only run on one node, and Degraded are StatefulSets that would lose their majority.
 	Single, Pinned, Degraded []Ref
+	// Together have all their Ready pods on one node, and ShutDown are VMs that do not migrate.
+	Together, ShutDown []Ref
+	// Attachments are VolumeAttachments whose detachment has failed already.
+	Attachments []string
 	// Skipped have the SkipAnnotation, which their owners may have forgotten.
 	Skipped []Ref
 }
 
-// Describe returns at most four sentences, however many workloads there are.
+// Describe returns one sentence for each field, however many workloads there are.
 func (d Downtime) Describe() []string {
 	var texts []string
 	describe := func(refs []Ref, what string) {
@@ -109,11 +128,16 @@ func (d Downtime) Describe() []string {
 			texts = append(texts, what+": "+joinFirst(refs, mostNamed, ", "))
 		}
 	}
-	describe(d.Pinned, "workloads that are tied to one node are down until it is back")
+	describe(d.Pinned, "workloads that no other node can run are down until their node is back")
 	describe(d.Single, "workloads with one Ready pod are down each time it is evicted")
+	describe(d.ShutDown, "VMs that do not migrate are shut down")
+	describe(d.Together, "workloads with all their pods on one node are down unless another node starts one first")
 	describe(d.Degraded, "StatefulSets that already lack a Ready pod will lose their majority")
 	if len(d.Skipped) > 0 {
 		describe(d.Skipped, "these workloads stop no rollout, until a command such as `"+d.Skipped[0].UnskipCommand()+"` removes their annotation")
+	}
+	if len(d.Attachments) > 0 {
+		texts = append(texts, "volumes that fail to detach already are not awaited: "+joinFirst(d.Attachments, MostExplained, "; "))
 	}
 	return texts
 }

@@ -26,7 +26,7 @@ func OfRollout(kind rollout.Kind, r web.UpgradeRequest) string {
 	}, map[string]bool{
 		"stops": r.Stops, "no-drain": r.NoDrain, "evict-bare-pods": r.EvictBarePods, "keep-emptydir": r.KeepEmptyDir, "no-health": r.NoHealth,
 		"single-node": r.SingleNode, "bmc-rescue": r.BMCRescue, "powercycle": r.PowerCycle, "retry": r.Retry, "downgrade": r.Downgrade,
-		"outside-window": r.OutsideWindow, "continue": r.Continue, "no-snapshot": r.NoSnapshot,
+		"outside-window": r.OutsideWindow, "continue": r.Continue, "no-snapshot": r.NoSnapshot, "accept-degraded-storage": r.AcceptDegradedStorage,
 	}).String()
 }
 
@@ -40,6 +40,7 @@ func OfRotation(r web.UpgradeRequest) advice.Command {
 	switches := map[string]bool{
 		"evict-bare-pods": r.EvictBarePods, "keep-emptydir": r.KeepEmptyDir, "no-health": r.NoHealth, "single-node": r.SingleNode,
 		"bmc-rescue": r.BMCRescue, "powercycle": r.PowerCycle, "no-snapshot": r.NoSnapshot, "outside-window": r.OutsideWindow,
+		"accept-degraded-storage": r.AcceptDegradedStorage,
 	}
 
 	return format(advice.Rotate.Of(r.Cluster), values, switches)
@@ -50,7 +51,7 @@ func OfRemoval(r web.RemovalRequest) string {
 	return format(advice.Remove.Of(r.Cluster, r.Node), map[string]string{"drain-timeout": r.DrainTimeout, "wipe-volumes": r.WipeVolumes}, map[string]bool{
 		"dead": r.Dead, "to-maintenance": r.ToMaintenance, "accept-dhcp": r.AcceptDHCP, "accept-data-loss": r.AcceptDataLoss,
 		"evict-bare-pods": r.EvictBarePods, "outside-window": r.OutsideWindow, "no-snapshot": r.NoSnapshot,
-		"wipe-data-disks=" + r.WipeDataDisks: r.WipeDataDisks != "",
+		"wipe-data-disks=" + r.WipeDataDisks: r.WipeDataDisks != "", "accept-degraded-storage": r.AcceptDegradedStorage,
 	}).String()
 }
 
@@ -64,6 +65,7 @@ func OfWipe(r web.WipeRequest) string {
 	}, map[string]bool{
 		"reboot": r.Reboot, "skip-checks": r.SkipChecks, "outside-window": r.OutsideWindow, "no-drain": r.NoDrain, "no-health": r.NoHealth,
 		"no-snapshot": r.NoSnapshot, "single-node": r.SingleNode, "evict-bare-pods": r.EvictBarePods,
+		"accept-degraded-storage": r.AcceptDegradedStorage,
 	}).String()
 }
 
@@ -74,7 +76,7 @@ func OfInstall(r web.RunRequest) string {
 		"wipe-volumes": r.WipeVolumes, "until": r.Until, "max-failures": r.MaxFailures,
 	}, map[string]bool{
 		"accept-data-loss": r.AcceptDataLoss, "outside-window": r.OutsideWindow, "no-drain": r.NoDrain, "evict-bare-pods": r.EvictBarePods,
-		"all-at-once": r.AllAtOnce, "wipe-data-disks=" + r.WipeDataDisks: r.WipeDataDisks != "",
+		"all-at-once": r.AllAtOnce, "wipe-data-disks=" + r.WipeDataDisks: r.WipeDataDisks != "", "accept-degraded-storage": r.AcceptDegradedStorage,
 	}).String()
 }
 

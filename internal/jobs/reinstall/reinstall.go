@@ -52,4 +52,6 @@ type Standing struct {
 	Node string
 	// Findings are those of its removal.
 	Findings []upgrade.Finding
+	// Missing is the extent of the storage faults among them.
+	Missing int
 }

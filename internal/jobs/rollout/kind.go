@@ -47,7 +47,10 @@ const (
 )
 
 // rebootFlags are for the kinds that drain and reboot nodes.
-var rebootFlags = []string{"no-drain", "evict-bare-pods", "keep-emptydir", "single-node", "bmc-rescue", "powercycle", "drain-timeout", "reboot-timeout"}
+var rebootFlags = []string{
+	"no-drain", "evict-bare-pods", "keep-emptydir", "single-node", "bmc-rescue", "powercycle", "drain-timeout", "reboot-timeout",
+	"accept-degraded-storage",
+}
 
 // Kinds are all kinds of rollout.
 var Kinds = []Kind{{

@@ -16,6 +16,8 @@ type Plan struct {
 	Accepted []Risk `json:"accepted,omitempty"`
 	// Granted are the risks that the inventory allowed. A commit can revoke them.
 	Granted []Risk `json:"granted,omitempty"`
+	// Degraded has the faults of replicated storage that a person has accepted, each with its extent.
+	Degraded map[string]int `json:"degraded,omitempty"`
 	// Etcd is nil unless a run may bootstrap an empty etcd.
 	Etcd *EtcdBootstrap `json:"etcd,omitempty"`
 	// Bootstrap are the bootstrap steps that a run may carry out.
@@ -86,6 +88,8 @@ const (
 	BMCRescue     Risk = "bmc-rescue"
 	PowerCycle    Risk = "power-cycle"
 	Prune         Risk = "manifests prune"
+	// DegradedStorage accepts the faults that there are at the approval, and no later ones.
+	DegradedStorage Risk = "accept-degraded-storage"
 )
 
 // Find returns the entry of a machine. The name only counts if one of the two has no ID.

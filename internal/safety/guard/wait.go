@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +19,8 @@ type Obstacle struct {
 	Text string
 	// Patience is how long it is waited for.
 	Patience time.Duration
+	// Left is how much of it is left, if that can be counted. The patience begins again whenever there is less than ever.
+	Left int
 }
 
 // Wait is the wait of some nodes for their checks.
@@ -26,7 +29,7 @@ type Wait struct {
 	Look func(context.Context) ([]Obstacle, error)
 	// OthersAway reports whether another node is down, which may be the reason. The patience does not count meanwhile.
 	OthersAway func() bool
-	// Tell gets one message when the wait begins.
+	// Tell gets a message when the wait begins, and with each progress.
 	Tell func(message string) error
 	// Since is when the patience began.
 	Since time.Time
@@ -35,18 +38,22 @@ type Wait struct {
 
 // Await returns when Look finds nothing, or the patience of an obstacle is over. The last look tells which.
 func (w Wait) Await(ctx context.Context) (waited bool, err error) {
+	least := math.MaxInt
 	for ; ; waited = true {
 		found, err := w.Look(ctx)
 		if err = cmp.Or(ctx.Err(), err); err != nil || len(found) == 0 {
 			return waited, err
 		}
 		patience := slices.MinFunc(found, func(a, b Obstacle) int { return cmp.Compare(a.Patience, b.Patience) }).Patience
-		if w.OthersAway() {
+		left := countLeft(found)
+		hasProgressed := waited && left < least
+		least = min(least, left)
+		if hasProgressed || w.OthersAway() {
 			w.Since = time.Now()
 		} else if time.Since(w.Since) >= patience {
 			return waited, nil
 		}
-		if !waited {
+		if !waited || hasProgressed {
 			if err := w.Tell("waiting: " + strings.Join(Texts(found), "; ") + Until(w.Since.Add(patience))); err != nil {
 				return waited, err
 			}
@@ -55,6 +62,14 @@ func (w Wait) Await(ctx context.Context) (waited bool, err error) {
 			return true, err
 		}
 	}
+}
+
+func countLeft(found []Obstacle) (left int) {
+	for _, o := range found {
+		left += o.Left
+	}
+
+	return left
 }
 
 // Texts returns the text of each obstacle.

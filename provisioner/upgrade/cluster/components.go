@@ -99,6 +99,7 @@ func (u *Upgrade) checkKubernetesFlags() error {
 	}{
 		{"--method " + r.Method, r.Method != "" && r.Method != MethodDisk}, {"--api", r.API != ""}, {"--downgrade", r.Downgrade},
 		{"--no-drain", r.NoDrain}, {"--evict-bare-pods", r.EvictBarePods}, {"--keep-emptydir", r.KeepEmptyDir},
+		{"--accept-degraded-storage", r.AcceptDegradedStorage},
 		{"--bmc-rescue", r.BMCRescue}, {"--powercycle", r.PowerCycle}, {"--running-kubernetes", r.KubernetesVersion != ""},
 	} {
 		if f.set {

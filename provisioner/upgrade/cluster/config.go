@@ -22,7 +22,7 @@ type Config struct {
 	GateTimeout time.Duration `yaml:"gateTimeout"`
 	// PullTimeout is how long a node may take to pull one installer.
 	PullTimeout time.Duration `yaml:"pullTimeout"`
-	// DrainTimeout is how long a node may take to be drained.
+	// DrainTimeout is how long the drain of a node may make no progress.
 	DrainTimeout time.Duration `yaml:"drainTimeout"`
 	// InstallTimeout is how long an installer may run.
 	InstallTimeout time.Duration `yaml:"installTimeout"`

@@ -47,9 +47,12 @@ var (
 )
 
 func (u *Upgrade) upgrader(cluster *kubernetes.Cluster) kubernetes.Upgrader {
+	// A hook may change the setting that keeps an operator from allowing an eviction.
+	hasHooks := len(u.Config.Hooks) > 0 || len(u.Tree.Policy(u.Request.Cluster).Hooks) > 0
+
 	return kubernetes.Upgrader{
 		Cluster: cluster,
-		Options: kubernetes.DrainOptions{Bare: u.Request.EvictBarePods, KeepEmptyDir: u.Request.KeepEmptyDir, Retry: u.Config.Poll},
+		Options: kubernetes.DrainOptions{Bare: u.Request.EvictBarePods, KeepEmptyDir: u.Request.KeepEmptyDir, AskOperators: !hasHooks, Retry: u.Config.Poll},
 		Lease:   kubernetes.LockOptions{Duration: u.Config.LeaseDuration, Renew: u.Config.LeaseRenew, Lost: u.lost},
 	}
 }

@@ -35,6 +35,9 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 	if u.Request.EvictBarePods {
 		o.Accepted = append(o.Accepted, approval.EvictBarePods)
 	}
+	if u.Request.AcceptDegradedStorage {
+		o.Accepted = append(o.Accepted, approval.DegradedStorage)
+	}
 	if u.Request.NoSnapshot {
 		o.Accepted = append(o.Accepted, approval.NoSnapshot)
 	}

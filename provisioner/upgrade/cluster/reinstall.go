@@ -17,7 +17,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
 
 // ReinstallGuards returns the value for install.Inventory.Guards. options returns the Options of a cluster.
@@ -44,7 +43,7 @@ func (u *Upgrade) reinstallGuards(run string) (reinstall.Guards, error) {
 	if err != nil {
 		return reinstall.Guards{}, err
 	}
-	if set, configured := o.Custom.(*custom.Set); configured {
+	if set, configured := o.Custom.(listedChecks); configured {
 		set.Kubernetes = u.findKubernetes
 	}
 	g := reinstall.Guards{

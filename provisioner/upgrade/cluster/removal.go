@@ -76,6 +76,7 @@ func (p RemovalPlan) Digest() string {
 // NewRemoval reads the request. by names the person who asks. The request in the options is ignored.
 func NewRemoval(ctx context.Context, o Options, request web.RemovalRequest, by string) (*Removal, error) {
 	o.Request = web.UpgradeRequest{Cluster: request.Cluster, EvictBarePods: request.EvictBarePods, DrainTimeout: request.DrainTimeout, OutsideWindow: request.OutsideWindow}
+	o.Request.AcceptDegradedStorage = request.AcceptDegradedStorage
 	o.Request.NoSnapshot = request.NoSnapshot
 	u := newUpgrade(ctx, o)
 	r := &Removal{RemovalRequest: request, by: by, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.live, u: u, state: upgrade.Drained}}
@@ -131,7 +132,7 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 		return plan, nil
 	}
 	found, err := r.guardFindings(ctx)
-	plan.Findings = slices.Concat(plan.Findings, found, r.snapshotFindings(ctx, s))
+	plan.Findings = slices.Concat(plan.Findings, found, r.storageFindings(ctx, s), r.snapshotFindings(ctx, s))
 	return plan, err
 }
 

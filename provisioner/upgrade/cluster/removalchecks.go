@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/internal/util/advice"
@@ -120,4 +122,22 @@ func withPrefix(prefix, text string) string {
 		return ""
 	}
 	return prefix + text
+}
+
+// storageFindings shows what the loop will ask before it drains the node.
+func (r *Removal) storageFindings(ctx context.Context, s situation) []upgrade.Finding {
+	if s.object == nil {
+		return nil
+	}
+
+	storage := guard.NewStorage(r.options.Kubernetes, r.options.Custom)
+	now := storage.Read(ctx)
+
+	var accepted map[string]int
+	if r.u.Request.AcceptDegradedStorage {
+		accepted = now.Extents()
+	}
+
+	// A removal that has cordoned the node may have caused the faults.
+	return upgrade.StorageFindings(storage.Judge(ctx, now, accepted, []string{s.object.Name}), s.object.Ours)
 }

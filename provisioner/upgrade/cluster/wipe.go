@@ -46,7 +46,7 @@ func NewWipe(ctx context.Context, o Options, r web.WipeRequest) (*Wipe, error) {
 	}
 	o.Request = web.UpgradeRequest{
 		Cluster: r.Cluster, OutsideWindow: r.OutsideWindow, NoDrain: r.NoDrain, NoHealth: r.NoHealth, NoSnapshot: r.NoSnapshot, SingleNode: r.SingleNode,
-		EvictBarePods: r.EvictBarePods, DrainTimeout: r.DrainTimeout,
+		EvictBarePods: r.EvictBarePods, DrainTimeout: r.DrainTimeout, AcceptDegradedStorage: r.AcceptDegradedStorage,
 	}
 	u := newUpgrade(ctx, o)
 	w := &Wipe{request: r, method: method, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.live, u: u, again: commandline.OfWipe(r), state: upgrade.Upgrading}}
@@ -202,6 +202,8 @@ func (w *Wipe) remedy(found []upgrade.Finding) string {
 			r.OutsideWindow = true
 		case f.Code == upgrade.CodeCheckFailed:
 			r.SkipChecks = true
+		case f.Code == upgrade.CodeStorageDegraded:
+			r.AcceptDegradedStorage = true
 		case f.Code == upgrade.CodeSnapshot:
 			r.NoSnapshot = true
 		case f.Code == upgrade.CodeSingleNode:
