@@ -28,11 +28,13 @@ type hardware struct {
 	fromDisk bool
 	// config returns the machine config on the disk.
 	config func() []byte
+	// setNextBoot makes the disk boot another version.
+	setNextBoot func(version string) error
 	// These say what the machine does when Talos has ended.
 	reboot, wipe, wipeEphemeral, installed atomic.Bool
 }
 
-// amendments are all calls whose answers or effects the proxy changes. docs/unproven.md lists them.
+// amendments are all calls whose answers or effects the proxy changes. docs/contributing/coverage.md lists them.
 var amendments = map[string]func(*relay, *exchange) error{
 	cosi.State_Get_FullMethodName:                            (*relay).get,
 	cosi.State_List_FullMethodName:                           (*relay).list,
@@ -41,6 +43,7 @@ var amendments = map[string]func(*relay, *exchange) error{
 	machine.MachineService_Reboot_FullMethodName:             (*relay).reboot,
 	machine.MachineService_Shutdown_FullMethodName:           (*relay).shutdown,
 	machine.MachineService_Reset_FullMethodName:              (*relay).reset,
+	machine.LifecycleService_Upgrade_FullMethodName:          (*relay).upgrade,
 }
 
 // resources returns those that Talos makes from SMBIOS and the block devices.

@@ -39,7 +39,7 @@ const (
 // Lab is a lab with the means to run Talos. The user has talosctl and kubectl in the PATH.
 type Lab struct {
 	*lab.Lab
-	// Talos is the version that containers run.
+	// Talos is the version that containers run until they are upgraded.
 	Talos string
 	// NoCNI makes nodes boot without the lab's CNI config. Their kubelets are not Ready until a pod writes one.
 	NoCNI bool
@@ -51,6 +51,8 @@ type Lab struct {
 	services bool
 	// programs is the folder of deps.sh, and cgroup the group below which each boot gets its own.
 	programs, cgroup string
+	// registry is the one of the containers.
+	registry *registry
 
 	// factory is the Image Factory of the newest rack.
 	factory atomic.Pointer[url.URL]
@@ -91,7 +93,7 @@ func run(t testing.TB, talos string, limit time.Duration, last, command string, 
 		l.Shell(fmt.Sprintf("install %[1]s/talosctl %[1]s/kubectl %s", l.Files, lab.Bin))
 		debug.SetGCPercent(20) // the heap is mostly the registry's layers
 		l.makeRoot()
-		l.serveRegistry(registryAddress, l.writeProgram)
+		l.registry = l.serveRegistry(registryAddress, l.writeProgram)
 		t.Cleanup(l.showConsoles)
 		test(l)
 	})

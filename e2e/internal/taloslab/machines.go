@@ -38,7 +38,7 @@ type Rack struct {
 // has the same MACs and VIP, so the earlier one must be closed.
 func (l *Lab) StartRack(machines int) *Rack {
 	l.t.Helper()
-	return l.startRack(machines, []string{l.Talos}, nil)
+	return l.startRack(machines, l.releases(), nil)
 }
 
 func (l *Lab) startRack(machines int, releases []string, bootFile func(version, name string) ([]byte, error)) *Rack {
@@ -83,16 +83,20 @@ func (l *Lab) startRack(machines int, releases []string, bootFile func(version, 
 // runOn is one boot of a machine.
 func (n *Node) runOn(ctx context.Context, m *fleet.Machine, booted fleet.Booted) (reboot bool, err error) {
 	h := &hardware{Hardware: m.Hardware, fromDisk: booted.Source == "disk", config: n.Config}
+	h.setNextBoot = func(version string) error {
+		return m.Disk.Update(func(d *talosnode.DiskState) { d.Version = version })
+	}
 	// Only a config may give the node its name.
 	b := boot{hostname: fmt.Sprintf("talos-%d", n.number), cmdline: booted.Cmdline, schematic: booted.Schematic(), hardware: h}
 	switch {
 	case h.fromDisk:
 		b.schematic = m.Disk.State().Schematic
+		b.upgraded = m.Disk.State().Version != n.lab.Talos
 		if n.Config() == nil {
 			b.address = n.Address // as if DHCP had a reservation
 		}
 	case booted.Version != n.lab.Talos:
-		return false, fmt.Errorf("it has booted Talos %s, and the lab has only %s", booted.Version, n.lab.Talos)
+		return false, fmt.Errorf("it has booted Talos %s, and the lab boots only %s from the network", booted.Version, n.lab.Talos)
 	case slices.Contains(strings.Fields(booted.Cmdline), constants.KernelParamWipe+"=system"):
 		// Container mode lacks the phase wipeDisks, which ends with a reboot (v1alpha1_sequencer.go).
 		return true, errors.Join(n.wipe(), m.Disk.Wipe())

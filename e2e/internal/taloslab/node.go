@@ -23,11 +23,14 @@ type Node struct {
 	number int // from 1
 	mac    net.HardwareAddr
 	boots  atomic.Int32
+	runs   atomic.Bool
 }
 
 // boot is what a node is started with.
 type boot struct {
 	hostname, cmdline, schematic string
+	// upgraded boots TalosVersion in a lab of an older one.
+	upgraded bool
 	// address, if valid, is set from outside. Talos runs DHCP only on a physical NIC.
 	address netip.Addr
 	// config is the machine config of a container.
@@ -49,6 +52,9 @@ func (l *Lab) newNode(name string, mac net.HardwareAddr) *Node {
 
 // Boots returns how often Talos was started on the node.
 func (n *Node) Boots() int { return int(n.boots.Load()) }
+
+// Runs reports whether Talos has been started on the node, and has not ended yet.
+func (n *Node) Runs() bool { return n.runs.Load() }
 
 // Config returns the machine config on the node's disk, or nil.
 func (n *Node) Config() []byte {
@@ -87,7 +93,7 @@ func (n *Node) run(ctx context.Context, b boot) (reboot bool, err error) {
 	}
 	defer func() { _ = cgroup.Close() }()
 
-	first := exec.Command(rootfs+"/usr/bin/guest", rootfs, this, n.disk()) //nolint:noctx // a power cut pulls the cable first
+	first := exec.Command(rootfs+"/usr/bin/guest", b.rootLayers(), this, n.disk()) //nolint:noctx // a power cut pulls the cable first
 	first.Dir, first.Stdout, first.Stderr, first.SysProcAttr = "/", console, console, isolated(cgroup)
 	first.Env = []string{"PLATFORM=container", "USERDATA=" + base64.StdEncoding.EncodeToString(b.config)}
 	hold, err := first.StdinPipe()
@@ -97,6 +103,8 @@ func (n *Node) run(ctx context.Context, b boot) (reboot bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	n.runs.Store(true)
+	defer n.runs.Store(false)
 	unplug, err := n.plugIn(first.Process, b)
 	cut := func() {
 		unplug()

@@ -12,12 +12,15 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/talos-provision/provision/e2e/fleet"
 )
 
 const registryAddress = router + ":5000"
@@ -48,6 +51,8 @@ func (l *Lab) writeProgram(layer *layerWriter, name, tag string) error {
 		return layer.copyFile(file, filepath.Join(l.Files, name))
 	case name == daemonImage:
 		return l.writeDaemon(layer)
+	case name == fleet.VanillaSchematic && slices.Contains(l.releases(), tag):
+		return layer.addFile("version", []byte(tag)) // the stand-in for the installer only needs its digest
 	case name == "coredns":
 		return layer.copyFile(file, filepath.Join(l.programs, "coredns", name))
 	case name == "kubelet":
@@ -76,7 +81,7 @@ type registry struct {
 	base  v1.Descriptor
 }
 
-func (l *Lab) serveRegistry(address string, source imageSource) {
+func (l *Lab) serveRegistry(address string, source imageSource) *registry {
 	l.t.Helper()
 	r := &registry{source: source, blobs: map[string][]byte{}, tags: map[string]string{}}
 	var err error
@@ -95,6 +100,7 @@ func (l *Lab) serveRegistry(address string, source imageSource) {
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: time.Minute}
 	l.t.Cleanup(func() { _ = server.Close() })
 	go func() { _ = server.Serve(listener) }() // ends with Close
+	return r
 }
 
 // ServeHTTP answers GET and HEAD of /v2/NAME/manifests/REFERENCE and /v2/NAME/blobs/DIGEST.
@@ -126,6 +132,13 @@ func (r *registry) find(name, reference string) (digest string, blob []byte, err
 		}
 	}
 	return r.tags[image], r.blobs[r.tags[image]], nil
+}
+
+// hasServed reports whether a node has asked for NAME:TAG, and that image has the digest.
+func (r *registry) hasServed(image, digest string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return digest != "" && r.tags[image] == digest
 }
 
 func (r *registry) addImage(name, tag string) (digest string, err error) {

@@ -14,11 +14,24 @@ import (
 //go:embed rootfs.sh
 var rootfsScript string
 
-const rootfs = scratch + "/rootfs"
+const (
+	rootfs = scratch + "/rootfs"
+	// upgradeLayer lies over rootfs on a machine that was upgraded to TalosVersion.
+	upgradeLayer = scratch + "/upgrade"
+)
 
 func (l *Lab) makeRoot() {
 	l.t.Helper()
-	l.Shell(fmt.Sprintf("FILES='%s' SCRATCH=%s VERSION=%s NAMESERVER=%s OWNER=%d\n%s", l.Files, scratch, l.Talos, lab.Nameserver, nodeRoot, rootfsScript))
+	l.Shell(fmt.Sprintf("FILES='%s' SCRATCH=%s VERSION=%s NEWEST=%s UPGRADE_LAYER=%s NAMESERVER=%s OWNER=%d\n%s",
+		l.Files, scratch, l.Talos, TalosVersion, upgradeLayer, lab.Nameserver, nodeRoot, rootfsScript))
+}
+
+// rootLayers returns the lower folders of a boot's root, as overlayfs takes them.
+func (b boot) rootLayers() string {
+	if b.upgraded {
+		return upgradeLayer + ":" + rootfs
+	}
+	return rootfs
 }
 
 // bootFiles returns what differs between boots. The folder upper lies over the shared root.

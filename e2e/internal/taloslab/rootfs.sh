@@ -15,13 +15,20 @@ touch usr/etc/in-container etc/hosts etc/machine-id etc/nfsmount.conf etc/iscsi/
 	etc/nvme/hostnqn etc/ssl/certs/ca-certificates.crt etc/cri/conf.d/01-registries.part \
 	etc/cri/conf.d/20-customization.part etc/cri/conf.d/cri.toml etc/cri/conf.d/base-spec.json
 
-install "$programs/talos/$VERSION/machined" usr/bin/init
+# add_talos VERSION FOLDER writes the files in which the versions differ.
+add_talos() {
+	install -D "$programs/talos/$1/machined" "$2/usr/bin/init"
+	mkdir -p "$2/etc"
+	printf '%s\n' 'NAME="Talos"' ID=talos "VERSION_ID=$1" "PRETTY_NAME=\"Talos ($1)\"" >"$2/etc/os-release"
+}
+add_talos "$VERSION" .
+[ "$VERSION" = "$NEWEST" ] || add_talos "$NEWEST" "$UPGRADE_LAYER"
+
 install "$programs/containerd/containerd" "$programs/containerd/containerd-shim-runc-v2" "$FILES/guest" usr/bin/
 ln -s guest usr/bin/runc
 install "$programs/runtime/runc" usr/libexec/
 install "$programs/runtime/bridge" "$programs/runtime/host-local" "$programs/runtime/loopback" opt/cni/bin/
 
-printf '%s\n' 'NAME="Talos"' ID=talos "VERSION_ID=$VERSION" "PRETTY_NAME=\"Talos ($VERSION)\"" >etc/os-release
 echo "nameserver $NAMESERVER" >etc/resolv.conf
 
 # Talos runs one containerd for its own services, and one with the CRI for Kubernetes.
@@ -45,4 +52,4 @@ discard_unpacked_layers = true
 base_runtime_spec = "/etc/cri/conf.d/base-spec.json"
 END
 
-chown -hR "$OWNER:$OWNER" .
+chown -hR "$OWNER:$OWNER" "$SCRATCH"/*

@@ -3,6 +3,7 @@ package taloslab
 import (
 	"embed"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -55,6 +56,11 @@ func (l *Lab) Patches(contract string) Patches {
 		return string(text)
 	}
 	return Patches{Container: read("container.yaml"), VM: read("vm.yaml"), ControlPlane: read("controlplane.yaml"), CNI: read("cni.yaml")}
+}
+
+// releases returns the version that the lab's containers begin with, and the one that a machine can be upgraded to.
+func (l *Lab) releases() []string {
+	return slices.Compact([]string{l.Talos, TalosVersion})
 }
 
 // Contract returns the version contract that the lab's Talos generates.

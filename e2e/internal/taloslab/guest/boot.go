@@ -24,8 +24,8 @@ func tmpfs(target string) mount { return mount{"tmpfs", target, "tmpfs", 0, "mod
 
 func bind(source, target string) mount { return mount{source, target, "", unix.MS_BIND, ""} }
 
-// boot does what a container runtime does before it starts Talos. Its arguments are the root file
-// system of all nodes, the folder of this boot, and the node's disk. It starts when stdin ends.
+// boot does what a container runtime does before it starts Talos. Its arguments are the shared
+// layers of the root, the folder of this boot, and the node's disk. It starts when stdin ends.
 func boot(args []string) error {
 	if os.Getpid() != 1 || len(args) != 3 {
 		return errors.New("only the Talos lab can start this program, in new namespaces")
