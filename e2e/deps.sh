@@ -17,7 +17,7 @@
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/openipmi/      ipmi_sim, a BMC that speaks IPMI
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/etcd/          etcd
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/prometheus/    Prometheus, and promtool, which checks metrics and alert rules
-#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/kube-apiserver/  kube-apiserver and kube-controller-manager, from conda-forge or built from e2e/kubernetes/go.mod
+#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/kube-apiserver/  kube-apiserver, kube-controller-manager and kube-scheduler, from conda-forge or built from e2e/kubernetes/go.mod
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/axe/           axe-core, which checks the accessibility of pages
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/sops/          sops, from conda-forge or built from deploy/image/sops/go.mod
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/helm/          Helm, from conda-forge or built from its Go module
@@ -42,7 +42,7 @@ AXE=$CACHE/axe
 AXE_VERSION=4.14.1
 AXE_SUM=29348999450cdf2849a8e70b7912fc2da85a849da39c0d0d5394f51d4a9ed95c
 KUBE=$CACHE/kube-apiserver
-KUBE_PROGRAMS='kube-apiserver kube-controller-manager'
+KUBE_PROGRAMS='kube-apiserver kube-controller-manager kube-scheduler'
 KUBE_CONDA_VERSION=1.34.3
 KUBE_MODULE=$(cd "$(dirname "$0")" && pwd)/kubernetes
 SOPS=$CACHE/sops/sops

@@ -37,6 +37,9 @@ type Options struct {
 	MachineConfig talos.Config
 	// Programs is the folder that e2e/deps.sh fills. If it is empty, its default is used.
 	Programs string
+
+	// egress is the file that sends the server's connections into the cluster through a proxy.
+	egress string
 }
 
 // API is a running Kubernetes API. Its field Client has the administrator's permissions.

@@ -19,7 +19,19 @@ func (a *API) StartControllers(t testing.TB) {
 // StartControllerManager is StartControllers with flags that select the controllers.
 func (a *API) StartControllerManager(t testing.TB, flags ...string) {
 	t.Helper()
-	program := needs.Program(t, "kube-controller-manager", filepath.Dir(a.server.command.Path))
+	a.startClient(t, "kube-controller-manager", flags...)
+}
+
+// StartScheduler runs the real kube-scheduler until the test ends. It does not wait for it.
+func (a *API) StartScheduler(t testing.TB) {
+	t.Helper()
+	a.startClient(t, "kube-scheduler")
+}
+
+// startClient runs a program of the control plane as the administrator.
+func (a *API) startClient(t testing.TB, name string, flags ...string) {
+	t.Helper()
+	program := needs.Program(t, name, filepath.Dir(a.server.command.Path))
 	dir := t.TempDir()
 	kubeconfig, err := a.Kubeconfig()
 	if err == nil {
@@ -28,7 +40,7 @@ func (a *API) StartControllerManager(t testing.TB, flags ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	manager, err := start(dir, program, append([]string{
+	client, err := start(dir, program, append([]string{
 		"--kubeconfig", "kubeconfig", "--leader-elect=false", "--secure-port", "0",
 		// The garbage collector lists every kind of object before it begins.
 		"--kube-api-qps", "500", "--kube-api-burst", "500",
@@ -37,12 +49,12 @@ func (a *API) StartControllerManager(t testing.TB, flags ...string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := manager.stop(); err != nil {
+		if err := client.stop(); err != nil {
 			t.Error(err)
 		}
 		if t.Failed() {
-			log, _ := os.ReadFile(manager.log)
-			t.Logf("the log of kube-controller-manager ends with:\n%s", log[max(0, len(log)-4096):])
+			log, _ := os.ReadFile(client.log)
+			t.Logf("the log of %s ends with:\n%s", name, log[max(0, len(log)-4096):])
 		}
 	})
 }

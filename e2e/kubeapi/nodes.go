@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -44,6 +45,9 @@ func (a *API) AddNode(ctx context.Context, n Node) error {
 		}
 		s.Addresses = []corev1.NodeAddress{{Type: corev1.NodeHostName, Address: n.Name}, {Type: corev1.NodeInternalIP, Address: n.Address}}
 		s.Conditions = []corev1.NodeCondition{readiness(!n.NotReady)}
+		// The scheduler puts no pod on a node without room.
+		s.Capacity = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("16"), corev1.ResourcePods: resource.MustParse("110")}
+		s.Allocatable = s.Capacity
 	})
 }
 

@@ -41,6 +41,9 @@ func startServer(program string, o Options, etcd int) (*process, error) {
 		"--enable-admission-plugins", "NodeRestriction", // as on Talos
 		"--enable-priority-and-fairness=false",
 	}
+	if o.egress != "" {
+		args = append(args, "--egress-selector-config-file", o.egress)
+	}
 	access := flags{
 		"client-ca-file": {file(fileAuthority)}, "authorization-mode": {"RBAC"}, "service-account-issuer": {"https://kubernetes.default.svc"},
 		"service-account-key-file": {file(fileAccountKey)}, "service-account-signing-key-file": {file(fileAccountKey)},

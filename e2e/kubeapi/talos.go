@@ -37,12 +37,25 @@ func (a *API) Reconfigure(ctx context.Context, cfg talos.Config) error {
 	if err := a.renewTransport(); err != nil {
 		return err
 	}
+	if err := a.restartServer(o); err != nil {
+		return err
+	}
+	return a.await(ctx, "/livez")
+}
+
+// restartServer does not wait for the new server.
+func (a *API) restartServer(o Options) error {
+	if err := a.server.stop(); err != nil {
+		return err
+	}
+
 	server, err := startServer(a.server.command.Path, o, a.etcdPort)
 	if err != nil {
 		return err
 	}
+
 	a.server = server
-	return a.await(ctx, "/livez")
+	return nil
 }
 
 // talosFlags writes the files of a machine config into a folder, and returns the flags.

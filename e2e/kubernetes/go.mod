@@ -1,4 +1,4 @@
-// The real kube-apiserver and kube-controller-manager, for tests: a module of its own,
+// The real kube-apiserver, kube-controller-manager and kube-scheduler, for tests: a module of its own,
 // because their dependencies and replacements are none of the product's. See e2e/deps.sh.
 module github.com/talos-provision/provision/e2e/kubernetes
 
@@ -44,6 +44,7 @@ replace (
 tool (
 	k8s.io/kubernetes/cmd/kube-apiserver
 	k8s.io/kubernetes/cmd/kube-controller-manager
+	k8s.io/kubernetes/cmd/kube-scheduler
 )
 
 require k8s.io/kubernetes v1.37.2 // indirect
