@@ -1,0 +1,11 @@
+{{- range .Volumes}}
+{{- if not .Detached}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: {{.Name}}}
+spec:
+  selector: {matchLabels: {app: {{.Name}}}}
+  template: {metadata: {labels: {app: {{.Name}}}}, spec: { {{- template "probed"}}}}
+{{- end}}
+{{- end}}
