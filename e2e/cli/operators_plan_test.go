@@ -1,0 +1,125 @@
+package cli_test
+
+import (
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/internal/standins"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
+	t.Parallel()
+	site := newOperatorSite(t, 3, standins.Options{})
+	const workers = "node-[02-04]"
+
+	site.test("a database with one instance holds its node", func(t *testing.T, s operatorSite) {
+		single := s.StartPostgres(t, "single", "node-03")
+		s.StartPostgres(t, "triple", threeWorkers()...)
+		s.awaitBudgets()
+
+		plan := s.planReboot(workers)
+		plan.wantHeld("node-03")
+		plan.wantNamed(upgrade.CodeBudget, "single", "enablePDB")
+		plan.wantUnnamed(upgrade.CodeBudget, "triple")
+
+		single.DisablePDB(t)
+		s.reboot("node-03").says(t, exitDone)
+		s.wantRebooted("node-03")
+	})
+
+	site.test("a volume with one replica holds its node", func(t *testing.T, s operatorSite) {
+		longhorn := s.StartLonghorn(t, threeWorkers(),
+			standins.Volume{Name: "pvc-three", Nodes: threeWorkers()},
+			standins.Volume{Name: "pvc-stopped", Nodes: []string{"node-03"}, Detached: true},
+			standins.Volume{Name: "pvc-running", Nodes: []string{"node-04"}})
+		s.awaitBudgets()
+
+		plan := s.planReboot(workers)
+		plan.wantHeld("node-03", "node-04")
+		plan.wantNamed(upgrade.CodeBudget, "pvc-stopped", "pvc-running", "node-drain-policy")
+		plan.wantUnnamed(upgrade.CodeBudget, "pvc-three", longhorn.NameManager("node-02"))
+
+		longhorn.SetPolicy(t, standins.AllowIfReplicaStopped)
+		s.planReboot("node-[02-03]").wantNone(upgrade.CodeBudget)
+
+		longhorn.SetPolicy(t, standins.AlwaysAllow)
+		s.planReboot(workers).wantNone(upgrade.CodeBudget)
+	})
+
+	site.test("VMs migrate, are shut down or hold their node", func(t *testing.T, s operatorSite) {
+		s.StartKubeVirt(t, 0,
+			standins.VM{Name: "mobile", Node: "node-02", Strategy: standins.LiveMigrate, HasHotplugDisk: true},
+			standins.VM{Name: "willing", Node: "node-02", Strategy: standins.LiveMigrateIfPossible},
+			standins.VM{Name: "plain", Node: "node-02"},
+			standins.VM{Name: "unable", Node: "node-03", Strategy: standins.LiveMigrateIfPossible, CannotMigrate: true},
+			standins.VM{Name: "rooted", Node: "node-04", Strategy: standins.LiveMigrate, CannotMigrate: true},
+			standins.VM{Name: "halted", Stopped: true})
+		s.AwaitReady(t, standins.VMNamespace, 6)
+
+		plan := s.planReboot(workers)
+		plan.wantHeld("node-04")
+		plan.wantNamed(upgrade.CodeBudget, "rooted", "evictionStrategy")
+		plan.wantNamed(upgrade.CodeDowntime, "plain", "unable")
+		plan.wantUnnamed(upgrade.CodeDowntime, "mobile", "willing", "halted", "hp-volume")
+	})
+
+	site.test("Rook's daemons do not crowd out an application", func(t *testing.T, s operatorSite) {
+		s.StartRook(t, standins.RookOptions{Nodes: threeWorkers(), ManagePodBudgets: true})
+		s.Apply(t, "wiki", deployment("wiki", 1, ""))
+		s.AwaitReady(t, "wiki", 1)
+		s.awaitBudgets()
+
+		plan := s.planReboot(workers)
+		plan.wantHeld()
+		plan.wantNone(upgrade.CodeBudget)
+		plan.wantNamed(upgrade.CodeDowntime, "wiki/wiki")
+		plan.wantUnnamed(upgrade.CodeDowntime, "rook-ceph-osd", "rook-ceph-mon", "rook-ceph-crashcollector", "rook-ceph-exporter")
+	})
+
+	site.test("a custom check replaces ours", func(t *testing.T, s operatorSite) {
+		rook := s.StartRook(t, standins.RookOptions{Nodes: threeWorkers()})
+		rook.Lose("node-04")
+		rook.AwaitCheck(t)
+		s.planReboot(workers).wantNamed(codeStorageDegraded, "Rook")
+
+		const object = `{apiVersion: ceph.rook.io/v1, kind: CephCluster, namespace: rook-ceph, expression: 'status.phase == "Ready"'}`
+		s.configure("  poll: 100ms\n", "  poll: 100ms\n  checks: [{name: lenient, object: "+object+"}]\n")
+		plan := s.planReboot(workers)
+		plan.wantNone(codeStorageDegraded)
+		plan.wantNamed(upgrade.CodeCheckPassed, "lenient")
+		if plan.status != exitDone {
+			t.Errorf("the plan has the status %d", plan.status)
+		}
+	})
+
+	site.test("nothing checks an unknown CSI driver", func(t *testing.T, s operatorSite) {
+		s.StartAttacher(t, standins.AttacherOptions{Clients: 1, Node: "node-02"})
+
+		s.planReboot(workers).wantNamed(upgrade.CodeNotVerified, standins.AttacherDriver)
+	})
+
+	site.test("replicas share a node, and the others are full", func(t *testing.T, s operatorSite) {
+		s.Apply(t, "filler", fillers)
+		s.AwaitReady(t, "filler", 2)
+		s.Apply(t, "full", deployment("crowded", 2, needsRoom)+deployment("spread", 3, spreadOverNodes))
+		s.AwaitReady(t, "full", 5)
+
+		plan := s.planReboot("node-02")
+		plan.wantNamed(upgrade.CodeDowntime, "full/crowded")
+		plan.wantUnnamed(upgrade.CodeDowntime, "full/spread")
+	})
+}
+
+// fillers leave two CPUs on each of two workers.
+const fillers = `{{range list "node-03" "node-04"}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: {{.}}}
+spec: {nodeName: {{.}}, containers: [{name: main, image: "example.test/main:1", resources: {requests: {cpu: 14}}}]}
+{{end}}`
+
+const needsRoom = `initContainers: [{name: room, image: "example.test/main:1", resources: {requests: {cpu: 4}}}]`
+
+const spreadOverNodes = `topologySpreadConstraints: [{maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule,
+        nodeTaintsPolicy: Honor, labelSelector: {matchLabels: {app: spread}}}]`

@@ -1,0 +1,116 @@
+package cli_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/internal/standins"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+const codeStorageDegraded upgrade.Code = "storage-degraded"
+
+// Each kind of storage is slow on another node, so that the wait for one never covers for another.
+func TestI27ByDefaultTheNextNodeWaitsUntilTheDataIsRedundantAgain(t *testing.T) {
+	t.Parallel()
+	site := newOperatorSite(t, 4, standins.Options{ServiceProxy: true})
+
+	site.test("with healthy data", func(t *testing.T, s operatorSite) {
+		piraeus := s.StartPiraeus(t, standins.PiraeusOptions{Nodes: []string{"node-02", "node-03"}, TieBreaker: "node-04"})
+		longhorn := s.StartLonghorn(t, threeWorkers(), standins.Volume{Name: "pvc-three", Nodes: threeWorkers()}).Data("pvc-three")
+		rook := s.StartRook(t, standins.RookOptions{Nodes: []string{"node-03", "node-04", "node-05"}, ChecksLate: true})
+		piraeus.SetRecovery("node-02", longRecovery)
+		longhorn.SetRecovery("node-03", longRecovery)
+		rook.SetRecovery("node-04", longRecovery)
+
+		plan := s.planReboot("node-[02-05]")
+		plan.wantNamed(upgrade.CodeCheckPassed, "Piraeus", "Longhorn", "Rook")
+		plan.wantUnnamed(upgrade.CodeNotVerified, "linstor.csi.linbit.com", "driver.longhorn.io", "rbd.csi.ceph.com")
+
+		s.reboot("node-[02-05]").says(t, exitDone)
+		s.wantRebooted("node-02", "node-03", "node-04", "node-05")
+		wantCopies(t, "Piraeus", piraeus.Data, 1, 2)
+		wantCopies(t, "Longhorn", longhorn, 2, 3)
+		wantCopies(t, "Rook", rook.Data, 2, 3)
+	})
+}
+
+func TestI27DegradedDataNeedsConsentAndIsStillAwaited(t *testing.T) {
+	t.Parallel()
+	site := newOperatorSite(t, 4, standins.Options{ServiceProxy: true})
+
+	site.test("with failed disks in a node that is left alone", func(t *testing.T, s operatorSite) {
+		copies := []string{"node-02", "node-03", "node-05"}
+		piraeus := s.StartPiraeus(t, standins.PiraeusOptions{Nodes: copies})
+		longhorn := s.StartLonghorn(t, copies, standins.Volume{Name: "pvc-three", Nodes: copies}).Data("pvc-three")
+		rook := s.StartRook(t, standins.RookOptions{Nodes: []string{"node-03", "node-04", "node-05"}})
+		all := map[string]*standins.Data{"Piraeus": piraeus.Data, "Longhorn": longhorn, "Rook": rook.Data}
+		for _, data := range all {
+			data.Lose("node-05")
+		}
+		rook.AwaitCheck(t)
+
+		s.planReboot("node-[02-04]").wantNamed(codeStorageDegraded, "Piraeus", "Longhorn", "Rook")
+		s.reboot("node-[02-04]").says(t, exitRefused, string(codeStorageDegraded))
+		s.wantRebooted()
+
+		piraeus.SetRecovery("node-02", longRecovery)
+		rook.SetRecovery("node-03", longRecovery)
+		s.reboot("node-[02-04]", "--accept-degraded-storage").says(t, exitDone)
+		s.wantRebooted(threeWorkers()...)
+		for name, data := range all {
+			wantCopies(t, name, data, 1, 2)
+		}
+	})
+}
+
+func TestI27AnInterruptedRolloutStillWaitsForTheData(t *testing.T) {
+	t.Parallel()
+	site := newOperatorSite(t, 3, standins.Options{ServiceProxy: true})
+
+	site.test("a kill during a recovery", func(t *testing.T, s operatorSite) {
+		piraeus := s.StartPiraeus(t, standins.PiraeusOptions{Nodes: []string{"node-02", "node-03"}, TieBreaker: "node-04"})
+		piraeus.SetRecovery("node-02", standins.Forever)
+
+		p := startCommand(t, "reboot", "--node", "node-[02-03]", "--config", s.ConfigFile(), "--cluster", "prod", "--yes", "-o", "json")
+		s.eventually("the recovery", func() bool { return piraeus.IsRecovering("node-02") && s.cordoned() == nil })
+		if err := p.cmd.Process.Kill(); err != nil {
+			t.Fatal(err)
+		}
+		p.end()
+
+		// The rollout itself has degraded the data, so it needs no consent.
+		piraeus.SetRecovery("node-02", longRecovery)
+		s.provision("resume", "--yes").says(t, exitDone)
+		s.wantRebooted("node-02", "node-03")
+		wantCopies(t, "Piraeus", piraeus.Data, 1, 2)
+	})
+
+	site.test("a recovery that makes no progress", func(t *testing.T, s operatorSite) {
+		longhorn := s.StartLonghorn(t, threeWorkers(), standins.Volume{Name: "pvc-stuck", Nodes: threeWorkers()}).Data("pvc-stuck")
+		longhorn.SetRecovery("node-02", standins.Forever)
+
+		failed := s.reboot("node-[02-03]", "--gate-timeout", "2s")
+		failed.failure().says(t, exitFailed, "pvc-stuck")
+		s.wantRebooted("node-02")
+
+		longhorn.SetRecovery("node-02", 0)
+		s.provision("resume", "--yes").says(t, exitDone)
+		s.wantRebooted("node-02", "node-03")
+		wantCopies(t, "Longhorn", longhorn, 2, 3)
+	})
+}
+
+func TestI27AReinstallationOfStorageNodesWaitsForTheData(t *testing.T) {
+	t.Parallel()
+	site := newOperatorSite(t, 3, standins.Options{})
+
+	site.test("two nodes of Ceph", func(t *testing.T, s operatorSite) {
+		rook := s.StartRook(t, standins.RookOptions{Nodes: threeWorkers()})
+		rook.SetRecovery("node-02", longRecovery)
+
+		s.provision(strings.Fields("--node node-[02-03] --reinstall node-[02-03] --yes")...).says(t, exitDone)
+		s.wantHarmed("node-02", "node-03")
+		wantCopies(t, "Rook", rook.Data, 2, 3)
+	})
+}
