@@ -24,7 +24,7 @@ const (
 	// A slow host can only hide a fault, and never fails a rollout that waits.
 	longRecovery = 18 * time.Second
 	// shortTimeout is a timeout that some step of a test outlasts.
-	shortTimeout = 6 * time.Second
+	shortTimeout = 10 * time.Second
 )
 
 // operatorSite has one control plane, and workers from node-02 on. Its tests run one after the other.

@@ -90,7 +90,7 @@ func TestI27AnInterruptedRolloutStillWaitsForTheData(t *testing.T) {
 		longhorn := s.StartLonghorn(t, threeWorkers(), standins.Volume{Name: "pvc-stuck", Nodes: threeWorkers()}).Data("pvc-stuck")
 		longhorn.SetRecovery("node-02", standins.Forever)
 
-		failed := s.reboot("node-[02-03]", "--gate-timeout", "2s")
+		failed := s.reboot("node-[02-03]", "--gate-timeout", "4s")
 		failed.failure().says(t, exitFailed, "pvc-stuck")
 		s.wantRebooted("node-02")
 
