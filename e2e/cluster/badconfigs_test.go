@@ -71,9 +71,9 @@ func crashingAPIServer(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	if last := shell(l, applyConfigs+" --dry-run | awk '$1 == 3 {print $2}'"); last != holder.Name {
 		t.Errorf("the plan ends with %q, and %s holds the VIP", last, holder.Name)
 	}
-	began, outage := time.Now(), probeAPI(t, l, c)
+	began, stop := time.Now(), probeAPI(t, l, c)
 	enter(l, fmt.Sprintf("%s --canary %s --try-timeout %s; test $? = 1", applyConfigs, holder.Name, try))
-	t.Logf("the API endpoint failed for %s", outage())
+	t.Logf("the API endpoint failed for %s", stop().outage)
 	if took, up := time.Since(began), apiServersUp(t.Context(), c); took >= try || up != c.ControlPlanes {
 		t.Errorf("after %s, %d API servers listen", took, up)
 	}

@@ -18,21 +18,26 @@ func BenchmarkRollingReboot(b *testing.B) {
 		loop := func() { rebootInALoop(l, c) }
 
 		traffic := c.StartTraffic(slowStart)
-		b.Log("provision reboot:", measureReboot(traffic, func() { enter(l, rebootWorkers) }))
+		ours := measureReboot(b, "provision reboot", traffic, func() { enter(l, rebootWorkers) })
+		logTurn(b, l, c.Nodes[2])
 
 		traffic = c.StartTraffic(slowStart)
-		b.Log("kubectl drain loop:", measureReboot(traffic, loop))
+		measureReboot(b, "kubectl drain loop", traffic, loop)
 
 		traffic = c.StartTraffic(slowStart)
 		traffic.AddBudgets()
-		b.Log("kubectl drain loop with budgets:", measureReboot(traffic, loop))
+		theirs := measureReboot(b, "kubectl drain loop with budgets", traffic, loop)
+
+		ratio := ours.Seconds() / theirs.Seconds()
+		b.Logf("provision reboot takes %.2f times as long as the drain loop with budgets", ratio)
 		b.ReportMetric(0, "ns/op")
+		b.ReportMetric(ratio, "x-drain-loop")
 	})
 }
 
-// measureReboot counts until the applications are back, because an outage may outlast the command.
-func measureReboot(traffic *taloslab.Traffic, reboot func()) string {
-	var took time.Duration
+// measureReboot counts requests until the applications are back, because an outage may outlast the command.
+func measureReboot(b *testing.B, tool string, traffic *taloslab.Traffic, reboot func()) (took time.Duration) {
+	b.Helper()
 	seen := traffic.Measure(func() {
 		start := time.Now()
 		reboot()
@@ -42,9 +47,10 @@ func measureReboot(traffic *taloslab.Traffic, reboot func()) string {
 	failed := func(service string) string {
 		return fmt.Sprintf("%d of %d", seen[service].Failed, seen[service].Requests)
 	}
-	return fmt.Sprintf("%.0f s; StatefulSet without a majority %.0f s; failed requests: Deployment %s, StatefulSet %s, DNS %s; DaemonSet %s",
-		took.Seconds(), seen[taloslab.StatefulSet].NoMajority.Seconds(),
+	b.Logf("%s: %.0f s; StatefulSet without a majority %.0f s; failed requests: Deployment %s, StatefulSet %s, DNS %s; DaemonSet %s",
+		tool, took.Seconds(), seen[taloslab.StatefulSet].NoMajority.Seconds(),
 		failed(taloslab.Deployment), failed(taloslab.StatefulSet), failed(taloslab.DNS), failed(taloslab.DaemonSet))
+	return took
 }
 
 // rebootInALoop uncordons each worker when it is Ready in its new boot.

@@ -26,7 +26,7 @@ func BenchmarkKubernetesUpgrade(b *testing.B) {
 			line := command(c)
 			start, stop := time.Now(), probeAPI(b, l, c)
 			enter(l, line)
-			took, outage = time.Since(start).Round(time.Second), stop()
+			took, outage = time.Since(start).Round(time.Second), stop().outage
 			awaitNewKubernetes(l, c)
 			return took, outage
 		}
@@ -83,7 +83,7 @@ func BenchmarkRotation(b *testing.B) {
 			line := command(c)
 			start, stop := time.Now(), probeAPI(b, l, withToken(b, l, c))
 			l.Type("export TERM=dumb; "+line, time.Hour, lab.NewUser(""))
-			return time.Since(start).Round(time.Second), stop()
+			return time.Since(start).Round(time.Second), stop().outage
 		}
 		theirs, theirOutage := measure("talosctl", func(c *taloslab.Cluster) string {
 			n := c.Nodes // the lab has no discovery, so talosctl must be told them

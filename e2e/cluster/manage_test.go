@@ -172,10 +172,10 @@ func removeControlPlane(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
 	holder := vipHolder(t, c)
 	gone, stays := c.Nodes[holder], c.Nodes[(holder+1)%c.ControlPlanes]
-	outage := probeAPI(t, l, c)
+	stop := probeAPI(t, l, c)
 	enter(l, "provision remove "+gone.Name+" --cluster prod")
 	l.AwaitReady(c.Kubeconfig, c.ControlPlanes-1, c.Workers)
-	t.Logf("the API endpoint failed for %s", outage())
+	t.Logf("the API endpoint failed for %s", stop().outage)
 
 	members := c.Type(fmt.Sprintf("talosctl -e %s -n %[1]s etcd members", stays.Address), time.Minute)
 	if strings.Count(members, ":2380") != c.ControlPlanes-1 || strings.Contains(members, gone.Name) {

@@ -40,11 +40,7 @@ type renderedFile struct{ Mode, Owner, Link, Content string }
 
 func observeNode(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster, n *taloslab.Node) observation {
 	t.Helper()
-	talos, err := client.New(t.Context(), client.WithConfigFromFile(c.Talosconfig), client.WithEndpoints(n.Address.String()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = talos.Close() }()
+	talos := connect(t, c, n)
 	var seen observation
 	l.Await(time.Minute, func(ctx context.Context) error {
 		seen = observation{}
@@ -55,7 +51,7 @@ func observeNode(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster, n *taloslab
 		return failed
 	})
 	node := nodesOf(t, l, c)[n.Name]
-	err = errors.Join(
+	err := errors.Join(
 		seen.add("node labels", node.Labels),
 		seen.add("node annotations", node.Annotations),
 		seen.add("node sysctl", hasSysctl(c, n)),

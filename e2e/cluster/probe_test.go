@@ -2,11 +2,14 @@ package cluster_test
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/siderolabs/talos/pkg/machinery/client"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 	"github.com/talos-provision/provision/provisioner/clock"
@@ -31,25 +34,41 @@ func sample(t testing.TB, look func(context.Context)) (stop func()) {
 	}
 }
 
-// probeAPI reads an object through the cluster's endpoint again and again. outage ends that, and
-// returns the time from each failed read to the next that began and succeeded.
-func probeAPI(t testing.TB, l *taloslab.Lab, c *taloslab.Cluster) (outage func() time.Duration) {
-	client := l.Kubernetes(c.Kubeconfig)
-	var total time.Duration
+// apiReads is what probeAPI has seen.
+type apiReads struct {
+	count    int
+	failures []error
+	// outage is the time from each failed read to the next that began and succeeded.
+	outage time.Duration
+}
+
+// probeAPI reads an object through the cluster's endpoint again and again, until stop is called.
+func probeAPI(t testing.TB, l *taloslab.Lab, c *taloslab.Cluster) (stop func() apiReads) {
+	api := l.Kubernetes(c.Kubeconfig)
+	var reads apiReads
 	var failed time.Time
-	stop := sample(t, func(ctx context.Context) {
+	stopSampling := sample(t, func(ctx context.Context) {
 		now := time.Now()
 		if !failed.IsZero() {
-			total += now.Sub(failed)
+			reads.outage += now.Sub(failed)
 		}
 		failed = time.Time{}
-		if client.Get().Resource("namespaces").Name("default").Timeout(probeTimeout).MaxRetries(0).Do(ctx).Error() != nil {
+
+		err := api.Get().Resource("namespaces").Name("default").Timeout(probeTimeout).MaxRetries(0).Do(ctx).Error()
+		if ctx.Err() != nil {
+			return
+		}
+
+		reads.count++
+		if err != nil {
 			failed = now
+			reads.failures = append(reads.failures, fmt.Errorf("%s: %w", now.Format(time.TimeOnly), err))
 		}
 	})
-	return func() time.Duration {
-		stop()
-		return total.Round(100 * time.Millisecond)
+	return func() apiReads {
+		stopSampling()
+		reads.outage = reads.outage.Round(100 * time.Millisecond)
+		return reads
 	}
 }
 
@@ -62,4 +81,16 @@ func apiServersUp(ctx context.Context, c *taloslab.Cluster) (up int) {
 		}
 	}
 	return up
+}
+
+// connect returns a client of a node's own Talos API, which lasts until the end of the test.
+func connect(t *testing.T, c *taloslab.Cluster, n *taloslab.Node) *client.Client {
+	t.Helper()
+	talos, err := client.New(t.Context(), client.WithConfigFromFile(c.Talosconfig), client.WithEndpoints(n.Address.String()))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	t.Cleanup(func() { _ = talos.Close() })
+	return talos
 }

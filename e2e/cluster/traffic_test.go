@@ -42,6 +42,16 @@ func wantRebootWithoutOutage(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster,
 		enter(l, rebootWorkers)
 		traffic.AwaitReady()
 	})
+	wantNoOutage(t, seen)
+	for _, service := range []string{taloslab.StatefulSet, taloslab.DaemonSet} {
+		if lost := seen[service].NoMajority; lost > 0 {
+			t.Errorf("%s had no majority for %s", service, lost)
+		}
+	}
+}
+
+func wantNoOutage(t *testing.T, seen map[string]*taloslab.Availability) {
+	t.Helper()
 	for service, a := range seen {
 		t.Logf("%s: %+v", service, *a)
 		if a.NoPod > 0 {
@@ -50,11 +60,6 @@ func wantRebootWithoutOutage(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster,
 		// No drain moves the pod of a DaemonSet, so its endpoint outlasts it.
 		if a.Failed > 0 && service != taloslab.DaemonSet {
 			t.Errorf("%s has lost %d of %d requests", service, a.Failed, a.Requests)
-		}
-	}
-	for _, service := range []string{taloslab.StatefulSet, taloslab.DaemonSet} {
-		if lost := seen[service].NoMajority; lost > 0 {
-			t.Errorf("%s had no majority for %s", service, lost)
 		}
 	}
 }

@@ -12,8 +12,13 @@
 #   coredns/     CoreDNS
 #   images/      a file tree for each image that needs more of this Debian than base/
 #
-# Without an argument, it builds only the product's default version of Talos. The argument "previous" adds
-# the minor version before that. The argument "vm" adds it too, and what a virtual machine needs:
+# Without an argument, it builds only the product's default version of Talos. The argument "cluster" adds
+# the minor version before that, and a database:
+#
+#   cloudnative-pg/  the operator, and the manifest of its release
+#   postgresql/      a file tree with PostgreSQL of conda-forge, for its image
+#
+# The argument "vm" adds that minor version too, and what a virtual machine needs:
 #
 #   talos/       one more version, which is the source of the previous one under another tag
 #   metrics/     metrics-server
@@ -30,6 +35,7 @@ KUBERNETES=(1.33.4 1.34.3)
 TALOS=v1.14.1
 PREVIOUS_TALOS=v1.13.9
 BROKEN_TALOS=v1.13.11
+POSTGRESQL=18.6
 # Talos 1.13 and 1.14 are written for this kernel series, and for a newer udev and xfsprogs than Debian 12 has.
 KERNEL=6.18
 SUITE=trixie
@@ -79,6 +85,16 @@ metrics() { compile "$1" "$2" '' sigs.k8s.io/metrics-server/cmd/metrics-server; 
 # coredns FOLDER
 coredns() { compile coredns "$1" '' .; }
 
+# cloudnative_pg MODULE FOLDER
+cloudnative_pg() {
+	local module=github.com/cloudnative-pg/cloudnative-pg source version
+	compile "$1" "$2" '' $module/cmd/manager
+
+	source=$(go list -C "modules/$1" -m -f '{{.Dir}}' $module)
+	version=$(go list -C "modules/$1" -m -f '{{.Version}}' $module)
+	install -m 644 "$source/releases/cnpg-${version#v}.yaml" "$2/manifest.yaml"
+}
+
 # ensure_built FOLDER FUNCTION MODULE [TAG]
 ensure_built() { ensure "$1" "$(cat "modules/$3/go.mod")" "${@:2}"; }
 
@@ -100,6 +116,28 @@ kubernetes() {
 }
 
 kube_proxy() { conda "$2" bin/kube-proxy "kubernetes-node=$1"; }
+
+# postgresql VERSION FOLDER takes what CloudNativePG calls, and the libraries that this needs.
+postgresql() {
+	local env=$2/env prefix=$2/usr/local library
+	say "downloading postgresql=$1"
+	micromamba create -q -y -p "$env" --relocate-prefix /usr/local --override-channels -c conda-forge "postgresql=$1" >&2
+
+	install -D -t "$prefix/bin" "$env"/bin/{initdb,postgres,psql,pg_{basebackup,controldata,ctl,isready,rewind}}
+	install -D -t "$prefix/lib" "$env"/lib/{dict_snowball,libpqwalreceiver,plpgsql}.so
+	for library in $(ldd "$env"/bin/{postgres,psql} | awk '$2 == "=>" { print $3 }'); do
+		case $library in
+		"$env"/*) install "$library" "$prefix/lib/" ;;
+		*) install -D "$library" "$2/usr${library#/usr}" ;;
+		esac
+	done
+
+	mkdir "$prefix/share" "$2/etc"
+	cp -r "$env"/share/{extension,timezonesets,tsearch_data,zoneinfo,postgres.bki,sql_features.txt,*.sql,*.sample} "$prefix/share/"
+	echo 'postgres:x:26:26::/var/lib/postgresql:/bin/sh' >"$2/etc/passwd"
+	rm -rf "$env"
+	chmod -R a+rX "$2"
+}
 
 # The real image of the kubelet is a Debian (Dockerfile of siderolabs/kubelet), so it has dash and getent. kube-proxy calls nft.
 images() {
@@ -190,9 +228,13 @@ ensure_built etcd/3.7 etcd talos-1.14
 # containerd 2.3 does not compile with the CRI API that Talos 1.14 requires.
 ensure_built containerd containerd talos-1.13
 ensure coredns "$(cat modules/coredns/{go.mod,main.go})" coredns
-if [ "${1:-}" = previous ] || [ "${1:-}" = vm ]; then
+if [ "${1:-}" = cluster ] || [ "${1:-}" = vm ]; then
 	ensure_built etcd/3.6 etcd etcd-3.6
 	ensure_built "talos/$PREVIOUS_TALOS" talos talos-1.13 $PREVIOUS_TALOS
+fi
+if [ "${1:-}" = cluster ]; then
+	ensure_built cloudnative-pg cloudnative_pg cloudnative-pg
+	ensure postgresql $POSTGRESQL postgresql $POSTGRESQL
 fi
 if [ "${1:-}" = vm ]; then
 	ensure_built metrics metrics metrics-server

@@ -72,11 +72,21 @@ func Run(t testing.TB, limit time.Duration, test func(*Lab)) {
 // RunWithServices is Run with a pod network, the real kube-proxy and CoreDNS, and AppImage.
 func RunWithServices(t testing.TB, limit time.Duration, test func(*Lab)) {
 	t.Helper()
-	run(t, TalosVersion, limit, "coredns", "make deps", func(l *Lab) {
+	run(t, TalosVersion, limit, "coredns", "make deps", withServices(test), "app")
+}
+
+// RunWithDatabase is RunWithServices with TalosVersion or PreviousTalos, and with the images for StartDatabase.
+func RunWithDatabase(t testing.TB, talos string, limit time.Duration, test func(*Lab)) {
+	t.Helper()
+	run(t, talos, limit, "postgresql", "make deps-cluster", withServices(test), "app")
+}
+
+func withServices(test func(*Lab)) func(*Lab) {
+	return func(l *Lab) {
 		l.PodNetwork = true
 		l.services = true
 		test(l)
-	}, "app")
+	}
 }
 
 // RunVersion is Run with TalosVersion or PreviousTalos.

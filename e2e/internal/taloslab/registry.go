@@ -53,6 +53,10 @@ func (l *Lab) writeProgram(layer *layerWriter, name, tag string) error {
 		return l.writeDaemon(layer)
 	case name == fleet.VanillaSchematic && slices.Contains(l.releases(), tag):
 		return layer.addFile("version", []byte(tag)) // the stand-in for the installer only needs its digest
+	case name == "cloudnative-pg":
+		return l.writeOperator(layer)
+	case name == "postgresql":
+		return l.writePostgres(layer)
 	case name == "coredns":
 		return layer.copyFile(file, filepath.Join(l.programs, "coredns", name))
 	case name == "kubelet":

@@ -54,7 +54,7 @@ func (c *Cluster) StartTraffic(startDelay time.Duration) *Traffic {
 	c.lab.t.Helper()
 	t := &Traffic{
 		cluster: c, api: c.lab.Kubernetes(c.Kubeconfig),
-		workers: c.Nodes[c.ControlPlanes:], clients: []*Node{c.Nodes[0], c.Nodes[len(c.Nodes)-1]},
+		workers: c.Nodes[c.ControlPlanes:], clients: c.clients(),
 	}
 	values := struct {
 		Image, Folder    string
@@ -62,15 +62,26 @@ func (c *Cluster) StartTraffic(startDelay time.Duration) *Traffic {
 		Services         []string
 		Workers, Clients []*Node
 	}{AppImage, trafficFolder, startDelay, []string{Deployment, StatefulSet, DaemonSet}, t.workers, t.clients}
-	var manifest strings.Builder
-	c.lab.check(template.Must(template.New("").Parse(trafficManifest)).Execute(&manifest, values))
-	c.lab.WriteFile(c.Name+"/traffic.yaml", manifest.String())
+	c.writeManifest("traffic.yaml", trafficManifest, values)
 	c.resetProxyBackoff()
 	c.Kubectl("-n kube-system delete pods --wait=false -l k8s-app=" + DNS)
 	c.Kubectl("-n traffic delete pdb,deployments,statefulsets,daemonsets,pods --all")
 	c.Kubectl("-n traffic apply -f traffic.yaml")
 	t.AwaitReady()
 	return t
+}
+
+// clients returns the first control plane and the last worker. A rollout leaves one of them running.
+func (c *Cluster) clients() []*Node {
+	return []*Node{c.Nodes[0], c.Nodes[len(c.Nodes)-1]}
+}
+
+// writeManifest fills a Go template, and saves it in the cluster's folder.
+func (c *Cluster) writeManifest(file, text string, values any) {
+	c.lab.t.Helper()
+	var manifest strings.Builder
+	c.lab.check(template.Must(template.New(file).Parse(text)).Execute(&manifest, values))
+	c.lab.WriteFile(c.Name+"/"+file, manifest.String())
 }
 
 // resetProxyBackoff makes the next reboot of a node like its first. Each shutdown fails pods of kube-proxy, and the DaemonSet
@@ -198,9 +209,11 @@ func (t *Traffic) countReady(ctx context.Context) (map[string]int, error) {
 	return ready, err
 }
 
-// readRequests returns the complete lines in the log of the node's client.
-func (n *Node) readRequests() string {
-	data, _ := os.ReadFile(n.disk() + trafficFolder + "/requests") // the client may not have started
+func (n *Node) readRequests() string { return n.readLog("requests") }
+
+// readLog returns the complete lines in a log of the node's clients.
+func (n *Node) readLog(name string) string {
+	data, _ := os.ReadFile(n.disk() + trafficFolder + "/" + name) // the client may not have started
 	text := string(data)
 	return text[:strings.LastIndexByte(text, '\n')+1]
 }

@@ -19,6 +19,8 @@ const (
 
 	OldKubernetes = "v1.33.4"
 	NewKubernetes = "v1.34.3"
+
+	postgresVersion = "18.6"
 )
 
 // The version contracts of machine configs.

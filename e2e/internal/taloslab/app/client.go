@@ -21,24 +21,30 @@ const (
 
 // requestAll takes the address of a Service from the environment, so that an outage of DNS only counts as that.
 func requestAll(ctx context.Context, services []string) error {
-	results, err := os.OpenFile("/data/requests", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	results, err := openLog("requests")
 	if err != nil {
 		return err
 	}
 	var running sync.WaitGroup
 	for _, service := range services {
 		url := "http://" + os.Getenv(strings.ToUpper(service)+"_SERVICE_HOST")
-		get := func(ctx context.Context) error { return getPage(ctx, url) }
-		running.Go(func() { repeatRequest(ctx, results, service, get) })
+		get := func(ctx context.Context) (string, error) { return service, getPage(ctx, url) }
+		running.Go(func() { repeatRequest(ctx, results, get) })
 	}
-	repeatRequest(ctx, results, "kube-dns", new(dnsClient).lookUpService)
+	var dns dnsClient
+	lookUp := func(ctx context.Context) (string, error) { return "kube-dns", dns.lookUpService(ctx) }
+	repeatRequest(ctx, results, lookUp)
 	running.Wait()
 	return results.Close()
 }
 
-// repeatRequest writes "SERVICE ok" or "SERVICE TIME ERROR" for each request. It begins with the first success, because after
+func openLog(name string) (*os.File, error) {
+	return os.OpenFile("/data/"+name, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+}
+
+// repeatRequest writes "SUBJECT ok" or "SUBJECT TIME ERROR" for each request. It begins with the first success, because after
 // a boot, the client may start before its own node's kube-proxy.
-func repeatRequest(ctx context.Context, results io.Writer, service string, request func(context.Context) error) {
+func repeatRequest(ctx context.Context, results io.Writer, request func(context.Context) (subject string, err error)) {
 	var reached atomic.Bool
 	var running sync.WaitGroup
 	for sleep(ctx, interval) {
@@ -46,13 +52,13 @@ func repeatRequest(ctx context.Context, results io.Writer, service string, reque
 		running.Go(func() {
 			limited, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
-			err := request(limited)
+			subject, err := request(limited)
 			switch {
 			case err == nil:
 				reached.Store(true)
-				_, _ = fmt.Fprintln(results, service, "ok")
+				_, _ = fmt.Fprintln(results, subject, "ok")
 			case counts && ctx.Err() == nil:
-				_, _ = fmt.Fprintln(results, service, time.Now().Format(time.TimeOnly), err)
+				_, _ = fmt.Fprintln(results, subject, time.Now().Format(time.TimeOnly), err)
 			}
 		})
 	}

@@ -2,6 +2,7 @@
 //
 //	app serve DELAY          answers HTTP requests after DELAY
 //	app request SERVICE...   keeps asking these Services and cluster DNS, and logs each result
+//	app commit TABLE         keeps inserting rows with psql, and logs each result
 package main
 
 import (
@@ -26,10 +27,13 @@ func main() {
 
 func run(ctx context.Context, args []string) error {
 	if len(args) < 2 {
-		return errors.New("usage: app serve DELAY, or app request SERVICE")
+		return errors.New("usage: app serve DELAY, app request SERVICE, or app commit TABLE")
 	}
-	if args[0] == "request" {
+	switch args[0] {
+	case "request":
 		return requestAll(ctx, args[1:])
+	case "commit":
+		return commitRows(ctx, args[1])
 	}
 	delay, err := time.ParseDuration(args[1])
 	if err != nil {
