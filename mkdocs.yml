@@ -143,6 +143,7 @@ nav:
 - Contributing:
   - contributing/architecture.md
   - contributing/testing.md
+  - contributing/stand-ins.md
   - contributing/recipes.md
   - contributing/coverage.md
   - contributing/performance.md
