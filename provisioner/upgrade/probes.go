@@ -50,6 +50,8 @@ type probes struct {
 	network      networkWatch
 	// lostEarlier are the probes that only count because they passed when the rollout began.
 	lostEarlier []string
+	// podPassedAhead is true if the probe pod has passed while the node was proving that it stays ready.
+	podPassedAhead bool
 }
 
 // probeResult is the result of one probe.
@@ -189,7 +191,11 @@ func (n *node) callKubelet(ctx context.Context) error {
 
 // findLoss returns the first probe that passed before the change and fails now, or the zero value.
 func (n *node) findLoss(ctx context.Context, host string) probeResult {
-	for result := range n.runProbes(ctx, host, n.probes.passed) {
+	names := n.probes.passed
+	if n.probes.podPassedAhead {
+		names = namesExcept(names, []string{probePod})
+	}
+	for result := range n.runProbes(ctx, host, names) {
 		if loss := n.probes.asLoss(result); loss.err != nil {
 			return loss
 		}
@@ -276,6 +282,20 @@ func probeFirst(step handler) handler {
 			return transition{}, err
 		}
 		return step(ctx, n)
+	}
+}
+
+// probePodAhead uses the pauses between the looks at a rebooted node for the slowest probe. The result only counts while the
+// node stays ready.
+func (n *node) probePodAhead(ctx context.Context, isReady bool) {
+	p := n.probes
+	switch {
+	case !p.hasPassed(probePod):
+	case !isReady:
+		p.podPassedAhead = false
+	case !p.podPassedAhead:
+		isLoss := func(result probeResult) bool { return p.asLoss(result).err != nil }
+		p.podPassedAhead = !slices.ContainsFunc(n.probeWithPod(ctx, n.record.Host), isLoss)
 	}
 }
 

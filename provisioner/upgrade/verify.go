@@ -49,7 +49,8 @@ func (n *node) awaitReady(ctx context.Context) (Verdict, talos.Running, error) {
 	timeout := n.r.o.Timeouts.Verify
 	deadline := time.Now().Add(timeout)
 	var errEvent error
-	result, seen, err := n.watch(ctx, timeout, func(_ Record, seen talos.Running) bool {
+	result, seen, err := n.watch(ctx, timeout, func(r Record, seen talos.Running) bool {
+		n.probePodAhead(ctx, judge(r, seen).verdict == VerdictUpgraded)
 		errEvent = n.announceWait(ctx, strings.TrimPrefix(verdict.Causes(seen), "; "), deadline)
 		return errEvent != nil
 	})

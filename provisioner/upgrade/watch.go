@@ -8,6 +8,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
+// A node that responds after its reboot is usually ready within a minute, so the looks are closer for that many polls.
+const (
+	bootPolls         = 12
+	looksWhileBooting = 5
+)
+
 // watch looks at the node every few seconds, until one of these is true:
 //
 //   - until returns true; it may be nil
@@ -16,7 +22,8 @@ import (
 //
 // It returns the last verdict and what it saw then.
 func (n *node) watch(ctx context.Context, timeout time.Duration, until func(Record, talos.Running) bool) (Verdict, talos.Running, error) {
-	deadline := time.Now().Add(timeout)
+	began := time.Now()
+	deadline := began.Add(timeout)
 	// A conclusive result that appears at the end of the timeout gets more time to prove stable.
 	limits := n.r.o.Timeouts
 	last := deadline.Add(2 * time.Duration(limits.Stable) * (limits.Poll + limits.Call))
@@ -36,13 +43,19 @@ func (n *node) watch(ctx context.Context, timeout time.Duration, until func(Reco
 		}
 		same++
 		verdict, boot = j.verdict, seen.BootID
-		switch now := time.Now(); {
+		now := time.Now()
+		switch {
 		case j.conclusive && same >= limits.Stable, until != nil && until(n.record, seen), !j.conclusive && now.After(deadline):
 			return verdict, seen, nil
 		case now.After(last):
 			return VerdictNotReady, seen, nil // it keeps changing
 		}
-		if err := clock.Sleep(ctx, limits.Poll); err != nil {
+
+		pause := limits.Poll
+		if isBooting := verdict == VerdictNotReady && now.Sub(began) < bootPolls*limits.Poll; isBooting {
+			pause /= looksWhileBooting
+		}
+		if err := clock.Sleep(ctx, time.Until(now.Add(pause))); err != nil { // until may have used some of that time
 			return "", seen, err
 		}
 	}
