@@ -69,7 +69,7 @@ func TestI27OrdinaryStatesOfOperatorsStopNoRollout(t *testing.T) {
 
 		plan := s.planReboot("node-[02-04]")
 		plan.wantHeld()
-		plan.wantNone(codeStorageDegraded)
+		plan.wantNone(upgrade.CodeStorageDegraded)
 		plan.wantNone(upgrade.CodeBudget)
 
 		s.reboot("node-[02-04]").says(t, exitDone)

@@ -80,12 +80,12 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 		rook := s.StartRook(t, standins.RookOptions{Nodes: threeWorkers()})
 		rook.Lose("node-04")
 		rook.AwaitCheck(t)
-		s.planReboot(workers).wantNamed(codeStorageDegraded, "Rook")
+		s.planReboot(workers).wantNamed(upgrade.CodeStorageDegraded, "Rook")
 
 		const object = `{apiVersion: ceph.rook.io/v1, kind: CephCluster, namespace: rook-ceph, expression: 'status.phase == "Ready"'}`
 		s.configure("  poll: 100ms\n", "  poll: 100ms\n  checks: [{name: lenient, object: "+object+"}]\n")
 		plan := s.planReboot(workers)
-		plan.wantNone(codeStorageDegraded)
+		plan.wantNone(upgrade.CodeStorageDegraded)
 		plan.wantNamed(upgrade.CodeCheckPassed, "lenient")
 		if plan.status != exitDone {
 			t.Errorf("the plan has the status %d", plan.status)

@@ -8,8 +8,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-const codeStorageDegraded upgrade.Code = "storage-degraded"
-
 // Each kind of storage is slow on another node, so that the wait for one never covers for another.
 func TestI27ByDefaultTheNextNodeWaitsUntilTheDataIsRedundantAgain(t *testing.T) {
 	t.Parallel()
@@ -50,8 +48,8 @@ func TestI27DegradedDataNeedsConsentAndIsStillAwaited(t *testing.T) {
 		}
 		rook.AwaitCheck(t)
 
-		s.planReboot("node-[02-04]").wantNamed(codeStorageDegraded, "Piraeus", "Longhorn", "Rook")
-		s.reboot("node-[02-04]").says(t, exitRefused, string(codeStorageDegraded))
+		s.planReboot("node-[02-04]").wantNamed(upgrade.CodeStorageDegraded, "Piraeus", "Longhorn", "Rook")
+		s.reboot("node-[02-04]").says(t, exitRefused, string(upgrade.CodeStorageDegraded))
 		s.wantRebooted()
 
 		piraeus.SetRecovery("node-02", longRecovery)
@@ -61,6 +59,18 @@ func TestI27DegradedDataNeedsConsentAndIsStillAwaited(t *testing.T) {
 		for name, data := range all {
 			wantCopies(t, name, data, 1, 2)
 		}
+	})
+
+	site.test("with a copy that the rollout has lost for good", func(t *testing.T, s operatorSite) {
+		longhorn := s.StartLonghorn(t, threeWorkers(), standins.Volume{Name: "pvc-lost", Nodes: threeWorkers()}).Data("pvc-lost")
+		longhorn.SetRecovery("node-02", standins.Forever)
+
+		s.reboot("node-[02-03]", "--gate-timeout", "1s").failure().says(t, exitFailed, string(upgrade.VerdictStorage), "pvc-lost")
+		s.wantRebooted("node-02")
+
+		s.provision("resume", "--accept-degraded-storage", "--yes").says(t, exitDone)
+		s.wantRebooted("node-02", "node-03")
+		wantCopies(t, "Longhorn", longhorn, 1, 2)
 	})
 }
 

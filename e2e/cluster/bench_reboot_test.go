@@ -28,27 +28,33 @@ func BenchmarkRollingReboot(b *testing.B) {
 		traffic.AddBudgets()
 		theirs := measureReboot(b, "kubectl drain loop with budgets", traffic, loop)
 
-		ratio := ours.Seconds() / theirs.Seconds()
-		b.Logf("provision reboot takes %.2f times as long as the drain loop with budgets", ratio)
+		ratio := ours.command.Seconds() / theirs.command.Seconds()
+		b.Logf("provision reboot takes %.2f times as long as the drain loop with budgets, and %.2f times until all pods are back",
+			ratio, ours.recovery.Seconds()/theirs.recovery.Seconds())
 		b.ReportMetric(0, "ns/op")
 		b.ReportMetric(ratio, "x-drain-loop")
 	})
 }
 
+// rebootTimes both count from the start of the command. A loop ends before the pods of its last node are Ready.
+type rebootTimes struct{ command, recovery time.Duration }
+
 // measureReboot counts requests until the applications are back, because an outage may outlast the command.
-func measureReboot(b *testing.B, tool string, traffic *taloslab.Traffic, reboot func()) (took time.Duration) {
+func measureReboot(b *testing.B, tool string, traffic *taloslab.Traffic, reboot func()) (took rebootTimes) {
 	b.Helper()
 	seen := traffic.Measure(func() {
 		start := time.Now()
 		reboot()
-		took = time.Since(start)
+		took.command = time.Since(start)
 		traffic.AwaitReady()
+		took.recovery = time.Since(start)
 	})
 	failed := func(service string) string {
 		return fmt.Sprintf("%d of %d", seen[service].Failed, seen[service].Requests)
 	}
-	b.Logf("%s: %.0f s; StatefulSet without a majority %.0f s; failed requests: Deployment %s, StatefulSet %s, DNS %s; DaemonSet %s",
-		tool, took.Seconds(), seen[taloslab.StatefulSet].NoMajority.Seconds(),
+	b.Logf("%s: %.0f s; all pods back after %.0f s; StatefulSet without a majority %.0f s; "+
+		"failed requests: Deployment %s, StatefulSet %s, DNS %s; DaemonSet %s",
+		tool, took.command.Seconds(), took.recovery.Seconds(), seen[taloslab.StatefulSet].NoMajority.Seconds(),
 		failed(taloslab.Deployment), failed(taloslab.StatefulSet), failed(taloslab.DNS), failed(taloslab.DaemonSet))
 	return took
 }
