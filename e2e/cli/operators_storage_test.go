@@ -23,6 +23,7 @@ func TestI27ByDefaultTheNextNodeWaitsUntilTheDataIsRedundantAgain(t *testing.T) 
 
 		plan := s.planReboot("node-[02-05]")
 		plan.wantNamed(upgrade.CodeCheckPassed, "Piraeus", "Longhorn", "Rook")
+		plan.wantUnnamed(upgrade.CodeDowntime, "linstor-satellite")
 		plan.wantUnnamed(upgrade.CodeNotVerified, "linstor.csi.linbit.com", "driver.longhorn.io", "rbd.csi.ceph.com")
 
 		s.reboot("node-[02-05]").says(t, exitDone)

@@ -28,6 +28,8 @@ func TestI27AnUpgradeOfThreeControlPlanesLosesNoReadRequestOrRow(t *testing.T) {
 
 		l.SetKeys("nodes/prod/_defaults.yaml", "talosVersion: "+taloslab.TalosVersion+"\n")
 		enter(l, upgradeProd+" --dry-run")
+		// A SIGKILL to sudo would not reach the command, so it runs without.
+		enter(l, "sudo install -d -o $USER -m 700 /var/lib/provision")
 
 		checkAPI := watchAPI(t, l, c)
 		checkDatabase := watchDatabase(t, database)

@@ -43,7 +43,7 @@ type operator struct {
 
 	// lasting are the kinds whose pods run for good, although they do not restart. The pods of ending kinds do one job.
 	lasting, ending []string
-	// spare are the values of the label app on pods whose absence takes no application down.
+	// spare are the values of the label app or app.kubernetes.io/component on pods whose absence takes no application down.
 	spare []string
 
 	// guarded is the kind whose pods it protects from an eviction until they may go. readRules says when that is.
@@ -72,6 +72,7 @@ var table = []operator{
 	{
 		name: "Piraeus", group: piraeusGroup, drivers: []string{"linstor.csi.linbit.com"},
 		readFaults: readLinstorFaults,
+		spare:      []string{"linstor-satellite"},
 	},
 	{
 		name: "CloudNativePG", group: postgresGroup,

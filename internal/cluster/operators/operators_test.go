@@ -103,7 +103,8 @@ func TestStorageHasAFaultOnlyWhileDataIsAtRisk(t *testing.T) {
 		want    []int
 	}{
 		"Ceph has old warnings":              {with(ceph(`RECENT_CRASH: {message: "1 daemons have recently crashed"}, MON_DISK_LOW: {}`)), nil},
-		"Ceph recovers":                      {with(ceph(degraded)), []int{81}},
+		"Ceph recovers":                      {with(ceph(degraded)), []int{33333}},
+		"an empty pool is undersized":        {with(ceph(`PG_DEGRADED: {message: "Degraded data redundancy: 81 pgs undersized"}`)), []int{81}},
 		"a host of Ceph is down":             {with(ceph(`OSD_DOWN: {message: "2 osds down"}, MON_DOWN: {message: "1/3 mons down, quorum a,b"}`)), []int{2, 1}},
 		"Rook cannot ask Ceph":               {with(ceph(`error: {message: "failed to get status"}`)), []int{1}},
 		"Ceph's status is newer than an OSD": {with(ceph(""), osd("2026-05-01T09:59:30Z")), nil},

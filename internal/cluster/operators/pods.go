@@ -36,5 +36,7 @@ func LifeOf(pod *corev1.Pod) Life {
 
 // IsSpare reports whether an operator's service outlives the pod, although its workload has no other.
 func IsSpare(pod *corev1.Pod) bool {
-	return slices.ContainsFunc(table, func(o operator) bool { return slices.Contains(o.spare, pod.Labels["app"]) })
+	return slices.ContainsFunc(table, func(o operator) bool {
+		return slices.Contains(o.spare, pod.Labels["app"]) || slices.Contains(o.spare, pod.Labels["app.kubernetes.io/component"])
+	})
 }

@@ -44,6 +44,8 @@ type cephCluster struct {
 var (
 	leadingCount = regexp.MustCompile(`^(\d+)`)
 	countOfPGs   = regexp.MustCompile(`(\d+) pgs? `)
+	// shareOfObjects has three decimals.
+	shareOfObjects = regexp.MustCompile(`objects degraded \((\d+)\.(\d{3})%\)`)
 )
 
 // cephRisks are the health checks of Ceph during which a further host must not go down, each with the place of its extent
@@ -113,15 +115,28 @@ func (ceph cephCluster) findRisks() []workloads.Fault {
 			continue
 		}
 
-		extent := 1
-		for _, match := range risk.extent.FindAllStringSubmatch(detail.Message, -1) {
-			count, _ := strconv.Atoi(match[1]) // the pattern only matches digits
-			extent = max(extent, count)
+		key, extent := risk.check, risk.extent
+		// A group that lacks one copy for good still counts once while a second copy recovers. Only its objects show that.
+		if shareOfObjects.MatchString(detail.Message) {
+			key, extent = risk.check+" objects", shareOfObjects
 		}
-		faults = append(faults, ceph.describeFault(risk.check, extent, fmt.Sprintf("reports %s (%s)", risk.check, detail.Message)))
+
+		text := fmt.Sprintf("reports %s (%s)", risk.check, detail.Message)
+		faults = append(faults, ceph.describeFault(key, findLargest(extent, detail.Message), text))
 	}
 
 	return faults
+}
+
+// findLargest reads the groups of each match as the digits of one number. It returns at least 1.
+func findLargest(number *regexp.Regexp, text string) int {
+	largest := 1
+	for _, match := range number.FindAllStringSubmatch(text, -1) {
+		value, _ := strconv.Atoi(strings.Join(match[1:], "")) // the patterns only match digits
+		largest = max(largest, value)
+	}
+
+	return largest
 }
 
 // findStaleStatus distrusts a status that is older than a daemon. Rook asks Ceph once a minute, and a reboot can be shorter.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/inventory/maintenance"
 )
@@ -65,7 +67,7 @@ func (s Storage) Judge(ctx context.Context, now workloads.Storage, accepted map[
 	return StorageVerdict{
 		Degraded:  refused.DescribeFaults(),
 		Accepted:  now.Without(refused.Extents()).DescribeFaults(),
-		Awaited:   strings.Join(now.Awaited, " and "),
+		Awaited:   english.WordSeries(now.Awaited, "and"),
 		Unchecked: strings.Join(unchecked, ", "),
 	}
 }
