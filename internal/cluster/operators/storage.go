@@ -30,6 +30,8 @@ func ReadStorage(ctx context.Context, c Cluster, own maintenance.Checks) workloa
 		return found
 	}
 
+	// A message only has the first faults, and whoever accepts them must see each operator there.
+	var further []workloads.Fault
 	for _, o := range table {
 		if o.readFaults == nil || !slices.Contains(groups, o.group) || o.isReplacedBy(own) {
 			continue
@@ -42,8 +44,13 @@ func ReadStorage(ctx context.Context, c Cluster, own maintenance.Checks) workloa
 		}
 
 		found.Awaited = append(found.Awaited, o.name)
-		found.Faults = append(found.Faults, faults...)
+		if len(faults) > 0 {
+			found.Faults = append(found.Faults, faults[0])
+			further = append(further, faults[1:]...)
+		}
 	}
+
+	found.Faults = append(found.Faults, further...)
 
 	return found
 }
