@@ -1,7 +1,10 @@
 package cli_test
 
 import (
+	"strings"
 	"testing"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/e2e/internal/standins"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -44,6 +47,44 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		longhorn.SetPolicy(t, standins.AlwaysAllow)
 		s.planReboot(workers).wantNone(upgrade.CodeBudget)
+	})
+
+	site.test("a wipe takes the only copy of a volume", func(t *testing.T, s operatorSite) {
+		longhorn := s.StartLonghorn(t, threeWorkers(),
+			standins.Volume{Name: "pvc-three", Nodes: threeWorkers()},
+			standins.Volume{Name: "pvc-alone", Nodes: []string{"node-03"}, Detached: true})
+		longhorn.SetPolicy(t, standins.AllowIfReplicaStopped)
+		s.Apply(t, "quorum", quorumOnLocalVolumes)
+		s.AwaitReady(t, "quorum", 3)
+
+		for _, command := range []string{"remove node-03 --dry-run", "plan --node node-03 --reinstall node-03"} {
+			plan := s.provision(strings.Fields(command)...).out
+			namesBoth := strings.Contains(plan, "pvc-alone") && strings.Contains(plan, "quorum/data-member-1")
+			if !namesBoth || strings.Contains(plan, "volume pvc-three") || strings.Contains(plan, "data-member-0") {
+				t.Errorf("%s must name the two volumes that only node-03 has:\n%s", command, plan)
+			}
+		}
+	})
+
+	site.test("a budget needs every pod of a Deployment", func(t *testing.T, s operatorSite) {
+		budget := strings.Replace(budgetOfMembers, "maxUnavailable", "minAvailable", 1)
+		s.Apply(t, "strict", deployment("member", 1, `{{template "prefers" "node-03"}}`)+budget)
+		s.AwaitReady(t, "strict", 1)
+		s.awaitBudgets()
+
+		plan := s.planReboot(workers)
+		plan.wantHeld("node-03")
+		plan.wantNamed(upgrade.CodeBudget, "Deployment strict/member")
+
+		scale := s.Kubernetes("prod").Client.CoreV1().RESTClient().Patch(types.MergePatchType)
+		scale.AbsPath("/apis/apps/v1/namespaces/strict/deployments/member").Body([]byte(`{"spec": {"replicas": 2}}`))
+		if err := scale.Do(t.Context()).Error(); err != nil {
+			t.Fatal(err)
+		}
+		s.AwaitReady(t, "strict", 2)
+		s.awaitBudgets()
+		s.reboot("node-03").says(t, exitDone)
+		s.wantRebooted("node-03")
 	})
 
 	site.test("VMs migrate, are shut down or hold their node", func(t *testing.T, s operatorSite) {

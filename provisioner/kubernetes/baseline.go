@@ -32,7 +32,7 @@ func (u workloadClient) Evict(ctx context.Context, node string, o workloads.Drai
 }
 
 func (u workloadClient) FindUnevictable(ctx context.Context, node string) ([]string, error) {
-	s, err := u.Cluster.snapshot(ctx, node)
+	s, err := u.Cluster.snapshotWithBudgets(ctx, node)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -125,9 +126,25 @@ func (s *snapshot) refusal(ctx context.Context, pod *corev1.Pod, o DrainOptions)
 	case emptyDir && o.KeepEmptyDir:
 		return "it has an emptyDir volume, which would be lost: delete it, or allow deleting emptyDir data"
 	case o.AskOperators:
-		return s.evictions.Judge(ctx, pod).Never
+		return cmp.Or(s.evictions.Judge(ctx, pod).Never, s.findClosedBudget(pod))
 	}
 	return ""
+}
+
+// findClosedBudget describes a budget that needs every pod of a Deployment, and that no operator owns. That of a StatefulSet
+// may open without an owner, when a database moves its primary.
+func (s *snapshot) findClosedBudget(pod *corev1.Pod) string {
+	budgets, w := s.budgetsOf(pod), workloadOf(pod)
+	if len(budgets) != 1 || len(budgets[0].OwnerReferences) > 0 || !w.isKind("Deployment") || !ready(pod) {
+		return ""
+	}
+
+	b, blocked := s.guarded(pod, Blocker{})
+	if !blocked || !b.Never {
+		return ""
+	}
+
+	return fmt.Sprintf("PodDisruptionBudget %s needs every pod of the %s: add a replica, or let the budget allow one disruption", b.Budget, w.ref())
 }
 
 // terminating checks a deleted pod. A drain waits for it. It only is a blocker if it should have ended

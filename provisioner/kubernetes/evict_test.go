@@ -31,7 +31,7 @@ func TestAFailedDrainSaysWhatKeepsATerminatingPod(t *testing.T) {
 			DeletionGracePeriodSeconds: new(int64(tt.grace.Seconds())),
 		}}
 
-		blocker := (&eviction{pod: pod}).explain(&snapshot{now: deleted.Add(5 * time.Minute)}, pod)
+		blocker := (&eviction{pod: pod}).explain(t.Context(), &snapshot{now: deleted.Add(5 * time.Minute)}, pod)
 
 		for _, want := range append(tt.want, "shop/db-0", "2026-03-01 12:00:00 UTC") {
 			if !strings.Contains(blocker.String(), want) {

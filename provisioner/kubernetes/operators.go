@@ -23,6 +23,10 @@ func (u workloadClient) FindUncheckedDrivers(ctx context.Context, own maintenanc
 	return operators.FindUncheckedDrivers(ctx, newOperatorReader(u.Cluster), own, nodes)
 }
 
+func (u workloadClient) FindLastCopies(ctx context.Context) map[string][]string {
+	return operators.FindLastCopies(ctx, newOperatorReader(u.Cluster))
+}
+
 // operatorReader implements operators.Cluster for one goroutine.
 type operatorReader struct {
 	cluster *Cluster

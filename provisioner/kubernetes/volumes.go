@@ -23,7 +23,10 @@ func (c *Cluster) Attached(ctx context.Context, node string) ([]string, error) {
 	if err != nil {
 		return nil, c.publicFailure(ctx, "list the VolumeAttachments", err)
 	}
-	cordoned := c.readCordonTime(ctx, node)
+	var cordoned time.Time
+	if slices.ContainsFunc(attachments, func(a storagev1.VolumeAttachment) bool { return a.Status.DetachError != nil }) {
+		cordoned = c.readCordonTime(ctx, node)
+	}
 	var volumes []string
 	for i := range attachments {
 		a := &attachments[i]

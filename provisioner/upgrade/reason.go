@@ -236,7 +236,7 @@ var reasons = map[Code]reason{
 	CodeCordoned:          {ScopeNote, advice.Text("it stays cordoned, because provision only uncordons what it cordoned itself")},
 	CodeBudget:            {ScopeNote, advice.Text("nothing, if an operator lifts the budget after the cordon; otherwise the drain is undone after upgrade.drainTimeout; the budget may be protecting data, so wait until its application has recovered or has another replica, or add a check to upgrade.checks")},
 	CodeServesAPI:         {ScopeNote, advice.Text("to reach Kubernetes during its turn, pass a --kubeconfig with an address that several control planes share")},
-	CodeDowntime:          {ScopeNote, advice.Text("nothing, if they may be down; otherwise first give them another Ready replica on another node, or remove the annotation that the note names")},
+	CodeDowntime:          {ScopeNote, advice.Text("nothing, if they may be down; otherwise first give them a Ready replica on another node, or let them migrate there")},
 	CodeStorageDegraded:   {ScopeRun, advice.Text("wait until it has recovered, or repair it; --accept-degraded-storage accepts that a node may take the last copy down")},
 	CodeSingleNode:        {ScopeRun, advice.Text("use --single-node to accept that etcd and the Kubernetes API are unavailable while it reboots")},
 	CodeCanaryUnknown:     {ScopeRun, advice.Text("with --canary, name nodes of this cluster that are part of the rollout")},

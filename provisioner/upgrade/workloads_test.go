@@ -84,6 +84,8 @@ func (*database) FindUncheckedDrivers(context.Context, maintenance.Checks, []str
 	return nil, nil
 }
 
+func (*database) FindLastCopies(context.Context) map[string][]string { return nil }
+
 func (d *database) Uncordon(ctx context.Context, node string) error {
 	d.with(func() { d.readyAt[d.box(node).Name] = time.Now().Add(2 * time.Minute) })
 	return d.kube.Uncordon(ctx, node)

@@ -82,10 +82,15 @@ func readLonghornFaults(ctx context.Context, c Cluster) ([]workloads.Fault, erro
 	for _, v := range volumes {
 		wanted := v.Spec.NumberOfReplicas
 		missing := v.countMissing(len(healthy[v.Metadata.Name]))
-		if missing > 0 {
-			text := fmt.Sprintf("%s has %d of %d replicas healthy", v, max(wanted-missing, 0), wanted)
-			faults = append(faults, workloads.Fault{Key: "Volume " + v.Metadata.String(), Missing: missing, Text: text})
+		if missing <= 0 {
+			continue
 		}
+
+		text := fmt.Sprintf("%s has %d of %d replicas healthy", v, max(wanted-missing, 0), wanted)
+		if v.Status.Robustness == "faulted" {
+			text = v.String() + " is faulted, and must be salvaged or deleted"
+		}
+		faults = append(faults, workloads.Fault{Key: "Volume " + v.Metadata.String(), Missing: missing, Text: text})
 	}
 
 	return faults, nil

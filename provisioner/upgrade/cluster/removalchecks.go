@@ -139,5 +139,5 @@ func (r *Removal) storageFindings(ctx context.Context, s situation) []upgrade.Fi
 	}
 
 	// A removal that has cordoned the node may have caused the faults.
-	return upgrade.StorageFindings(storage.Judge(ctx, now, accepted, []string{s.object.Name}), s.object.Ours)
+	return upgrade.StorageFindings(storage.JudgeWipe(ctx, now, accepted, []string{s.object.Name}), s.object.Ours)
 }
