@@ -286,7 +286,7 @@ func TestI24ADaemonTakesARevertAndTheRemovalOfADeadNodeBeforeAFailedReboot(t *te
 	s.push()
 	s.d.until("the config", func() bool { return wasConfigured(s.machine("node-01")) })
 	s.d.untilCondition("failed again", func(c web.Condition) bool { return c.Has(web.BlockerRolloutFailed) && c.Running == "" })
-	s.wantCordoned("node-02")
+	s.wantCordoned() // the drain was undone
 
 	s.kill("node-03")
 	s.remove("node-03", "--dead", "--yes").says(t, exitDone)

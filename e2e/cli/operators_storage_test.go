@@ -72,6 +72,19 @@ func TestI27DegradedDataNeedsConsentAndIsStillAwaited(t *testing.T) {
 		s.provision("resume", "--accept-degraded-storage", "--yes").says(t, exitDone)
 		s.wantRebooted("node-02", "node-03")
 		wantCopies(t, "Longhorn", longhorn, 1, 2)
+
+		s.provision("cluster", "health", "-o", "json").says(t, exitDone, string(upgrade.CodeStorageDegraded), "pvc-lost")
+	})
+
+	site.test("and no advice outlasts an abandoned rollout", func(t *testing.T, s operatorSite) {
+		longhorn := s.StartLonghorn(t, threeWorkers(), standins.Volume{Name: "pvc-left", Nodes: threeWorkers()}).Data("pvc-left")
+		longhorn.SetRecovery("node-02", standins.Forever)
+		s.reboot("node-[02-03]", "--gate-timeout", "1s").says(t, exitFailed, "--accept-degraded-storage")
+
+		s.provision("reboot", "--abandon", "--yes").says(t, exitDone)
+		if c := shownCondition(t, s.Fleet); len(c.Blockers) == 0 || strings.Contains(c.Blockers[0].Hint, "--accept-degraded-storage") {
+			t.Errorf("the condition is %+v", c)
+		}
 	})
 }
 

@@ -212,6 +212,9 @@ func (a *app) printHealthReport(report diagnosedReport, asJSON bool) error {
 			say(a.errOut, "warning: the machine config of %s was not compared: %s\n", n.Node, n.Config.Unknown)
 		}
 	}
+	if slices.ContainsFunc(report.Findings, isStorageWarning) {
+		verdict += "; its storage is degraded"
+	}
 	if printPending(a.out, diffs) {
 		verdict += "; some config keys have not taken effect yet"
 	}

@@ -147,3 +147,5 @@ func (s *session) findRejectingDaemon(ctx context.Context) *web.Client {
 
 	return remote
 }
+
+func isStorageWarning(f health.Finding) bool { return f.Code == verdict.StorageDegraded }

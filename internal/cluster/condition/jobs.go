@@ -92,6 +92,8 @@ func (f Facts) describeFailure(n web.UpgradeNode) web.Blocker {
 		b.Evidence = []string{"It can go on when " + n.Node + " works again."}
 	case isBack:
 		b.Evidence = []string{n.Node + " is healthy again."}
+	case f.isRolloutAbandoned():
+		b.Evidence = []string{"The rollout was abandoned, so resume only ends the suspension."}
 	case commits != "":
 		b.Instead = []advice.Step{b.Step.If("to try the same config again")}
 		b.Step = revertCommits(commits).Noting(n.Hint)
@@ -101,6 +103,12 @@ func (f Facts) describeFailure(n web.UpgradeNode) web.Blocker {
 	}
 
 	return b
+}
+
+func (f Facts) isRolloutAbandoned() bool {
+	isByAbandon := func(s web.Suspension) bool { return s.Cause == store.SuspendedByAbandon }
+
+	return !f.Rollout.Finished.IsZero() && slices.ContainsFunc(f.Suspensions, isByAbandon)
 }
 
 const withdrawnHint = "the inventory no longer asks for that change, so resume ends the rollout"

@@ -45,6 +45,8 @@ const (
 	Cordoned      Code = "cordoned-by-provision"
 	Unbooted      Code = "unbooted-installation"
 
+	StorageDegraded Code = "storage-degraded"
+
 	NetworkPodFailing  Code = "network-pod-failing"
 	NetworkPodsUnknown Code = "network-pods-unknown"
 
