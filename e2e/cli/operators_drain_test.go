@@ -180,6 +180,16 @@ func TestI27ADrainWaitsForWhatEndsByItself(t *testing.T) {
 		}
 	})
 
+	site.test("one VM migrates for longer than the timeout", func(t *testing.T, s operatorSite) {
+		kubevirt := s.StartKubeVirt(t, shortTimeout*3/2, standins.VM{Name: "large", Node: "node-02", Strategy: standins.LiveMigrate})
+
+		s.rebootHastily("node-02").says(t, exitDone)
+		s.wantRebooted("node-02")
+		if stopped := kubevirt.ShutDown(); stopped != nil {
+			t.Errorf("%v were shut down", stopped)
+		}
+	})
+
 	site.test("the jobs of GitLab and GitHub finish", func(t *testing.T, s operatorSite) {
 		runners := s.StartRunners(t, 3*time.Second, threeWorkers()...)
 

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/e2e/internal/standins"
@@ -28,6 +29,21 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 		single.DisablePDB(t)
 		s.reboot("node-03").says(t, exitDone)
 		s.wantRebooted("node-03")
+	})
+
+	site.test("a database lacks the instance of a node that somebody has cordoned", func(t *testing.T, s operatorSite) {
+		s.StartPostgres(t, "short", threeWorkers()...)
+		s.setUnschedulable("node-04", "true")
+		if err := s.Kubernetes("prod").Client.CoreV1().Pods("short").Delete(t.Context(), "short-3", metav1.DeleteOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		s.AwaitRound(t)
+
+		s.planReboot("node-02").wantNamed(upgrade.CodeStorageDegraded, "short/short")
+		health := s.provision("cluster", "health", "--timeout", "3s").out
+		if !strings.Contains(health, "kubectl uncordon node-04") || !strings.Contains(health, "short/short") {
+			t.Errorf("the health names neither the cordon nor the database:\n%s", health)
+		}
 	})
 
 	site.test("a volume with one replica holds its node", func(t *testing.T, s operatorSite) {

@@ -69,7 +69,7 @@ type drain struct {
 	takesLastPod bool
 
 	clock *workloads.DrainClock
-	// Without progress, a replacement may take startTimeout to become Ready, and a CI job jobTimeout to end.
+	// Without progress, a replacement may take startTimeout to become Ready, and a CI job or a migration jobTimeout to end.
 	startTimeout, jobTimeout time.Duration
 	// left counts the pods that must still leave.
 	left atomic.Int64

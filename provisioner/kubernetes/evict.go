@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/talos-provision/provision/internal/cluster/operators"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/clock"
 )
@@ -205,7 +206,14 @@ func (d *drain) request(ctx context.Context, e *eviction) error {
 	}
 	e.answer = err
 	e.due = time.Now().Add(d.Retry)
-	d.log.add("pod %s cannot be evicted yet; retrying in %v: %s", nameOf(e.pod), d.Retry, describeRefusal(err))
+
+	why := describeRefusal(err)
+	if migration := operators.DescribeMigration(ctx, newOperatorReader(d.cluster), e.pod); migration != "" {
+		why = migration
+		d.clock.Excuse(d.jobTimeout)
+	}
+	d.log.add("pod %s cannot be evicted yet; retrying in %v: %s", nameOf(e.pod), d.Retry, why)
+
 	// A budget forbids the eviction, a new pod has the name, or the whole namespace is being deleted.
 	if apierrors.IsTooManyRequests(err) || apierrors.IsConflict(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
 		return nil

@@ -316,6 +316,7 @@ func (n *node) awaitProbes(ctx context.Context) error {
 		case time.Now().After(deadline):
 			return &failure{verdict: VerdictNotReady, err: errors.New("the change was applied, but " + loss.describeLoss()), hint: probeHint}
 		}
+		n.deleteShutDownPods(ctx)
 		if err := n.bide(ctx, loss.describeLoss(), deadline); err != nil {
 			return err
 		}

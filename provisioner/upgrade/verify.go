@@ -50,7 +50,11 @@ func (n *node) awaitReady(ctx context.Context) (Verdict, talos.Running, error) {
 	deadline := time.Now().Add(timeout)
 	var errEvent error
 	result, seen, err := n.watch(ctx, timeout, func(r Record, seen talos.Running) bool {
-		n.probePodAhead(ctx, judge(r, seen).verdict == VerdictUpgraded)
+		isReady := judge(r, seen).verdict == VerdictUpgraded
+		if isReady {
+			n.deleteShutDownPods(ctx)
+		}
+		n.probePodAhead(ctx, isReady)
 		errEvent = n.announceWait(ctx, strings.TrimPrefix(verdict.Causes(seen), "; "), deadline)
 		return errEvent != nil
 	})

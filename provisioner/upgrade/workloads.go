@@ -64,6 +64,19 @@ func recordWorkloadsFirst(step handler) handler {
 	}
 }
 
+// deleteShutDownPods keeps a rebooted node from waiting minutes for kube-proxy or its CNI.
+func (n *node) deleteShutDownPods(ctx context.Context) {
+	api := workloads.Of(n.r.o.Kubernetes)
+	if api == nil || n.record.Disruption != DisruptionReboot || n.record.KubernetesName == "" {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
+	defer cancel()
+
+	api.DeleteShutDownPods(ctx, n.record.KubernetesName)
+}
+
 func (r Record) hasWorkloads() bool { return r.Workloads != nil && len(r.Workloads.Workloads) > 0 }
 
 // failedAfterUncordon reports whether a turn has failed with its workloads still unconfirmed. Unlike the verdict, that outlasts

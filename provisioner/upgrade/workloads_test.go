@@ -84,6 +84,8 @@ func (*database) FindUncheckedDrivers(context.Context, maintenance.Checks, []str
 	return nil, nil
 }
 
+func (*database) DeleteShutDownPods(context.Context, string) {}
+
 func (*database) FindLastCopies(context.Context) map[string][]string { return nil }
 
 func (d *database) Uncordon(ctx context.Context, node string) error {

@@ -18,6 +18,7 @@ type postgresState struct {
 	// Nodes has the node of each instance, which a local volume ties to it.
 	Nodes   map[string]string
 	Primary string
+	Ready   int
 	// MinReplicas is minAvailable of the replicas' budget, which is missing if that is not positive.
 	MinReplicas int
 }
@@ -31,8 +32,9 @@ func (c *Cluster) StartPostgres(t testing.TB, name string, nodes ...string) *Pos
 		p.state.Nodes[fmt.Sprint(name, "-", i+1)] = node
 	}
 
-	c.run(t, &operator{namespace: name, manifest: loadManifest(t, "postgres.yaml"), state: &p.state, step: p.switchOver})
+	c.run(t, &operator{namespace: name, manifest: loadManifest(t, "postgres.yaml"), state: &p.state, step: p.step})
 	c.AwaitReady(t, name, len(nodes))
+	c.AwaitRound(t)
 
 	return p
 }
@@ -44,8 +46,13 @@ func (p *Postgres) DisablePDB(t testing.TB) {
 	p.cluster.AwaitRound(t)
 }
 
+func (p *Postgres) step(_ context.Context, v view) {
+	p.state.Ready = v.countReady(p.state.Name, nil)
+	p.switchOver(v)
+}
+
 // switchOver moves the primary off a cordoned node (internal/controller/replicas.go).
-func (p *Postgres) switchOver(_ context.Context, v view) {
+func (p *Postgres) switchOver(v view) {
 	if v.isSchedulable(p.state.Nodes[p.state.Primary]) {
 		return
 	}

@@ -24,7 +24,12 @@ type (
 			EvictionStrategy string `json:"evictionStrategy"`
 		} `json:"spec"`
 		Status struct {
-			Conditions []instanceCondition `json:"conditions"`
+			Conditions     []instanceCondition `json:"conditions"`
+			MigrationState struct {
+				TargetNode string `json:"targetNode"`
+				Completed  bool   `json:"completed"`
+				Failed     bool   `json:"failed"`
+			} `json:"migrationState"`
 		} `json:"status"`
 	}
 
@@ -94,6 +99,26 @@ func readKubeVirtRules(ctx context.Context, c Cluster) (evictionRule, error) {
 	return func(pod *corev1.Pod, owner string) Eviction {
 		return evictions[metadata{Namespace: pod.Namespace, Name: owner}]
 	}, nil
+}
+
+// DescribeMigration returns "" unless the pod is that of a VM whose migration is running.
+func DescribeMigration(ctx context.Context, c Cluster, pod *corev1.Pod) string {
+	owner, o := findOwner(pod)
+	if o.group != kubeVirtGroup || owner.Kind != kindInstance {
+		return ""
+	}
+
+	// After an error, the drain only gets no more time.
+	instances, _ := list[machineInstance](ctx, c, Query{Group: kubeVirtGroup, Kind: kindInstance, Namespace: pod.Namespace})
+	for _, instance := range instances {
+		state := instance.Status.MigrationState
+		isRunning := state.TargetNode != "" && !state.Completed && !state.Failed
+		if instance.Metadata.Name == owner.Name && isRunning {
+			return "KubeVirt's VM " + instance.Metadata.String() + " is migrating to " + state.TargetNode
+		}
+	}
+
+	return ""
 }
 
 func (m machineInstance) judgeEviction() Eviction {

@@ -76,7 +76,8 @@ var table = []operator{
 	},
 	{
 		name: "CloudNativePG", group: postgresGroup,
-		guarded: "Cluster", readRules: readPostgresRules,
+		readFaults: readPostgresFaults,
+		guarded:    "Cluster", readRules: readPostgresRules,
 	},
 	{
 		name: "KubeVirt", group: kubeVirtGroup,

@@ -95,6 +95,7 @@ func TestStorageHasAFaultOnlyWhileDataIsAtRisk(t *testing.T) {
 	t.Parallel()
 	const (
 		degraded = `PG_DEGRADED: {message: "Degraded data redundancy: 1200/3600 objects degraded (33.333%), 65 pgs degraded, 81 pgs undersized"}`
+		database = `apiVersion: postgresql.cnpg.io/v1, kind: Cluster, metadata: {name: pg}, spec: {instances: 3}, status: `
 		budget   = `apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: rook-ceph-osd`
 	)
 
@@ -119,6 +120,10 @@ func TestStorageHasAFaultOnlyWhileDataIsAtRisk(t *testing.T) {
 		"a volume has lost its engine":          {with(volume("1", "attached", "unknown"), healthyReplica), []int{1}},
 		"a volume lacks two replicas":           {with(volume("3", "attached", "degraded"), healthyReplica, failedReplica), []int{2}},
 		"a volume is faulted":                   {with(volume("3", "detached", "faulted"), failedReplica), []int{3}},
+
+		"a database is whole":          {with(database + "{readyInstances: 3}"), nil},
+		"a database is hibernated":     {with(database + "{}"), nil},
+		"a database lacks an instance": {with(database + "{readyInstances: 2}"), []int{1}},
 
 		"DRBD is current":       {linstorWith(`"volumes": [{"state": {"disk_state": "UpToDate"}}]`), nil},
 		"DRBD has a tiebreaker": {linstorWith(`"flags": ["DISKLESS", "TIE_BREAKER"], "volumes": [{"state": {"disk_state": "Diskless"}}]`), nil},

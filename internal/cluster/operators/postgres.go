@@ -2,8 +2,12 @@ package operators
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/talos-provision/provision/internal/cluster/workloads"
 )
 
 const postgresGroup = "postgresql.cnpg.io"
@@ -19,6 +23,36 @@ type postgresCluster struct {
 			ReusePVC   *bool `json:"reusePVC"`
 		} `json:"nodeMaintenanceWindow"`
 	} `json:"spec"`
+	Status struct {
+		ReadyInstances int `json:"readyInstances"`
+	} `json:"status"`
+}
+
+// readPostgresFaults leaves out a database without any Ready instance, such as a hibernated one, which has nothing to lose.
+func readPostgresFaults(ctx context.Context, c Cluster) ([]workloads.Fault, error) {
+	clusters, err := list[postgresCluster](ctx, c, Query{Group: postgresGroup, Kind: "Cluster"})
+	if err != nil {
+		return nil, err
+	}
+
+	clusters = slices.DeleteFunc(clusters, func(cluster postgresCluster) bool { return cluster.Spec.Instances <= 1 })
+	if len(clusters) == 0 {
+		return nil, errNoData
+	}
+
+	var faults []workloads.Fault
+	for _, cluster := range clusters {
+		ready, wanted := cluster.Status.ReadyInstances, cluster.Spec.Instances
+		if ready == 0 || ready >= wanted {
+			continue
+		}
+
+		name := "Cluster " + cluster.Metadata.String()
+		text := fmt.Sprintf("CloudNativePG's %s has %d of %d instances Ready", name, ready, wanted)
+		faults = append(faults, workloads.Fault{Key: name, Missing: wanted - ready, Text: text})
+	}
+
+	return faults, nil
 }
 
 // keepsOnlyInstance is true if the primary has a budget, and no replica to switch over to.

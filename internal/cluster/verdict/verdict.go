@@ -45,6 +45,7 @@ const (
 	Cordoned      Code = "cordoned-by-provision"
 	Unbooted      Code = "unbooted-installation"
 
+	ForeignCordon   Code = "cordoned"
 	StorageDegraded Code = "storage-degraded"
 
 	NetworkPodFailing  Code = "network-pod-failing"

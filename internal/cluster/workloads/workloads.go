@@ -30,6 +30,8 @@ type API interface {
 	FindUnevictable(ctx context.Context, node string) ([]string, error)
 	// Evict is a drain that takes as long as it makes progress.
 	Evict(ctx context.Context, node string, d Drain) error
+	// DeleteShutDownPods lets DaemonSets replace the pods that the node's last shutdown has failed.
+	DeleteShutDownPods(ctx context.Context, node string)
 	// IsOnlyWorker reports whether no other node takes an ordinary pod. It is false if that is unknown.
 	IsOnlyWorker(ctx context.Context, node string) bool
 	// ReadStorage asks the storage operators that none of the user's checks asks.

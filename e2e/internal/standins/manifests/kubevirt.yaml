@@ -48,6 +48,9 @@ status:
   {{- if $vm.IsEvacuating}}
   evacuationNodeName: {{.}}
   {{- end}}
+  {{- if and $vm.Target $vm.Target.Node}}
+  migrationState: {sourceNode: {{.}}, targetNode: {{$vm.Target.Node}}}
+  {{- end}}
   conditions:
     - {type: Ready, status: "True"}
     - {type: LiveMigratable, status: {{if $vm.CannotMigrate}}"False", reason: DisksNotLiveMigratable{{else}}"True"{{end}}}

@@ -5,7 +5,7 @@ apiVersion: postgresql.cnpg.io/v1
 kind: Cluster
 metadata: {name: {{.Name}}}
 spec: {instances: {{len .Nodes}}, enablePDB: {{.EnablePDB}}}
-status: {instances: {{len .Nodes}}, currentPrimary: {{.Primary}}, targetPrimary: {{.Primary}}}
+status: {instances: {{len .Nodes}}, readyInstances: {{.Ready}}, currentPrimary: {{.Primary}}, targetPrimary: {{.Primary}}}
 {{- range $instance, $node := .Nodes}}
 ---
 apiVersion: v1
