@@ -135,7 +135,8 @@ func readLonghornRules(ctx context.Context, c Cluster) (evictionRule, error) {
 
 	alone := map[string][]longhornVolume{}
 	for _, v := range volumes {
-		if nodes := healthy[v.Metadata.Name]; v.Spec.NumberOfReplicas == 1 && len(nodes) == 1 {
+		getsNoMore := v.Spec.NumberOfReplicas == 1 || v.Status.State == "detached"
+		if nodes := healthy[v.Metadata.Name]; getsNoMore && len(nodes) == 1 {
 			alone[nodes[0]] = append(alone[nodes[0]], v)
 		}
 	}
@@ -150,10 +151,10 @@ func describeLastReplicas(volumes []longhornVolume) string {
 		return ""
 	}
 
-	cause := volumes[0].String() + " has its only replica on the node"
+	cause := volumes[0].String() + " has its only healthy replica on the node"
 	if others := len(volumes) - 1; others > 0 {
 		cause += fmt.Sprintf(", like %d more", others)
 	}
 
-	return cause + ": give it a second replica; for a reboot, Longhorn's setting node-drain-policy: allow-if-replica-is-stopped is enough"
+	return cause + ": give it a second one, which is only built while it is attached; for a reboot, Longhorn's setting node-drain-policy: allow-if-replica-is-stopped is enough"
 }

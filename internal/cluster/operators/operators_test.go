@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -63,9 +64,13 @@ func (c cluster) GetFromService(context.Context, string, string, string) ([]byte
 
 func with(objects ...string) cluster { return cluster{objects: objects} }
 
-func ceph(details string) string {
+func ago(d time.Duration) string { return time.Now().Add(-d).UTC().Format(time.RFC3339) }
+
+func ceph(details string) string { return cephAt(ago(5*time.Minute), details) }
+
+func cephAt(checked, details string) string {
 	return `apiVersion: ceph.rook.io/v1, kind: CephCluster, metadata: {namespace: rook, name: main},
-		status: {ceph: {lastChecked: "2026-05-01T10:00:00Z", details: {` + details + `}}}`
+		status: {ceph: {lastChecked: "` + checked + `", details: {` + details + `}}}`
 }
 
 func osd(started string) string {
@@ -108,8 +113,9 @@ func TestStorageHasAFaultOnlyWhileDataIsAtRisk(t *testing.T) {
 		"an empty pool is undersized":        {with(ceph(`PG_DEGRADED: {message: "Degraded data redundancy: 81 pgs undersized"}`)), []int{81}},
 		"a host of Ceph is down":             {with(ceph(`OSD_DOWN: {message: "2 osds down"}, MON_DOWN: {message: "1/3 mons down, quorum a,b"}`)), []int{2, 1}},
 		"Rook cannot ask Ceph":               {with(ceph(`error: {message: "failed to get status"}`)), []int{1}},
-		"Ceph's status is newer than an OSD": {with(ceph(""), osd("2026-05-01T09:59:30Z")), nil},
-		"Ceph's status is older than an OSD": {with(ceph(""), osd("2026-05-01T10:00:30Z")), []int{1}},
+		"Ceph's status is newer than an OSD": {with(ceph(""), osd(ago(time.Hour))), nil},
+		"Ceph's status is older than an OSD": {with(ceph(""), osd(ago(0))), []int{1}},
+		"Rook has stopped asking Ceph":       {with(cephAt(ago(72*time.Hour), "")), []int{1}},
 		"Rook has its usual budget":          {with(ceph(""), budget+"}"), nil},
 		"Rook guards the other hosts":        {with(ceph(""), budget+"-host-w-2}"), []int{1}},
 
@@ -216,17 +222,18 @@ func TestAnOperatorsRefusalIsOnlyFinalIfItsSettingMakesItSo(t *testing.T) {
 		setting   string
 		shutsDown bool
 	}{
-		"one instance":                 {pod: instance, cluster: with(postgres + "{instances: 1}"), setting: "enablePDB"},
-		"one instance without budget":  {pod: instance, cluster: with(postgres + "{instances: 1, enablePDB: false}")},
-		"one instance in maintenance":  {pod: instance, cluster: with(postgres + "{instances: 1, nodeMaintenanceWindow: {inProgress: true}}")},
-		"two instances":                {pod: instance, cluster: with(postgres + "{instances: 2}")},
-		"one replica":                  {pod: manager, cluster: with(volume("1", "attached", "healthy"), healthyReplica), setting: "node-drain-policy"},
-		"one replica that may stop":    {pod: manager, cluster: with(volume("1", "attached", "healthy"), healthyReplica, policy)},
-		"one replica that is rebuilt":  {pod: manager, cluster: with(volume("2", "attached", "degraded"), healthyReplica)},
-		"a VM with the defaults":       {pod: launcher, cluster: with(vm), shutsDown: true},
-		"a VM that migrates":           {pod: launcher, cluster: with(vm, migrates)},
-		"a VM that must, but cannot":   {pod: launcher, cluster: with(vm+pinned, migrates), setting: "evictionStrategy"},
-		"a VM that should, but cannot": {pod: launcher, cluster: with(vm + pinned + ", spec: {evictionStrategy: LiveMigrateIfPossible}"), shutsDown: true},
+		"one instance":                      {pod: instance, cluster: with(postgres + "{instances: 1}"), setting: "enablePDB"},
+		"one instance without budget":       {pod: instance, cluster: with(postgres + "{instances: 1, enablePDB: false}")},
+		"one instance in maintenance":       {pod: instance, cluster: with(postgres + "{instances: 1, nodeMaintenanceWindow: {inProgress: true}}")},
+		"two instances":                     {pod: instance, cluster: with(postgres + "{instances: 2}")},
+		"one replica":                       {pod: manager, cluster: with(volume("1", "attached", "healthy"), healthyReplica), setting: "node-drain-policy"},
+		"one replica that may stop":         {pod: manager, cluster: with(volume("1", "attached", "healthy"), healthyReplica, policy)},
+		"one replica that is rebuilt":       {pod: manager, cluster: with(volume("2", "attached", "degraded"), healthyReplica)},
+		"one replica that nothing rebuilds": {pod: manager, cluster: with(volume("2", "detached", "unknown"), healthyReplica), setting: "node-drain-policy"},
+		"a VM with the defaults":            {pod: launcher, cluster: with(vm), shutsDown: true},
+		"a VM that migrates":                {pod: launcher, cluster: with(vm, migrates)},
+		"a VM that must, but cannot":        {pod: launcher, cluster: with(vm+pinned, migrates), setting: "evictionStrategy"},
+		"a VM that should, but cannot":      {pod: launcher, cluster: with(vm + pinned + ", spec: {evictionStrategy: LiveMigrateIfPossible}"), shutsDown: true},
 	} {
 		got := operators.NewEvictions(tt.cluster).Judge(t.Context(), tt.pod)
 

@@ -14,7 +14,11 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 )
 
-const rookGroup = "ceph.rook.io"
+const (
+	rookGroup = "ceph.rook.io"
+	// oldestStatus leaves room for a slower interval than Rook's minute, and for a wrong clock.
+	oldestStatus = time.Hour
+)
 
 // cephCluster follows rook, pkg/apis/ceph.rook.io/v1/types.go.
 type cephCluster struct {
@@ -147,22 +151,26 @@ func (ceph cephCluster) findStaleStatus(ctx context.Context, c Cluster) ([]workl
 		return nil, err
 	}
 
-	var newest string
-	changed, _ := time.Parse(time.RFC3339, ceph.Status.Ceph.LastChecked) // without one, every daemon is newer
+	changed, err := time.Parse(time.RFC3339, ceph.Status.Ceph.LastChecked) // without one, every daemon is newer
+	var problem string
+	if err == nil && time.Since(changed) > oldestStatus {
+		problem = "has no status from after " + ceph.Status.Ceph.LastChecked + ": check that Rook's operator runs"
+	}
+
 	for i := range pods {
 		if started := readStart(&pods[i]); !started.Before(changed) {
-			newest = pods[i].Name
+			problem = "has no status from after the start of the pod " + pods[i].Name
 			changed = started
 		}
 	}
-	if newest == "" {
+	if problem == "" {
 		return nil, nil
 	}
 
 	// The key has the time, so that accepting one stale status does not accept that after the next reboot.
 	key := "stale since " + changed.UTC().Format(time.RFC3339)
 
-	return []workloads.Fault{ceph.describeFault(key, 1, "has no status from after the start of the pod "+newest)}, nil
+	return []workloads.Fault{ceph.describeFault(key, 1, problem)}, nil
 }
 
 // readStart returns when a pod was created, or when its newest container has started.
