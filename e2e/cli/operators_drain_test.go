@@ -98,7 +98,7 @@ func TestI27ADrainThatMakesProgressOutlastsItsTimeout(t *testing.T) {
 	site := newOperatorSite(t, 3, standins.Options{})
 
 	site.test("twelve VMs migrate, two at a time", func(t *testing.T, s operatorSite) {
-		var vms []standins.VM
+		vms := make([]standins.VM, 0, 12)
 		for i := range 12 {
 			vms = append(vms, standins.VM{Name: fmt.Sprint("guest", i), Node: "node-02", Strategy: standins.LiveMigrate, HasHotplugDisk: i == 0})
 		}

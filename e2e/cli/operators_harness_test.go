@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -99,13 +98,13 @@ func (s operatorSite) countReboots(node string) int {
 // wantRebooted checks that these nodes have rebooted once and no other has, and that none is cordoned.
 func (s operatorSite) wantRebooted(want ...string) {
 	s.t.Helper()
-	var got []string
+	got := make([]string, 0, len(want))
 	for _, m := range s.Machines() {
 		got = append(got, slices.Repeat([]string{m.Name}, s.countReboots(m.Name))...)
 	}
 
-	if diff := cmp.Diff(want, got); diff != "" {
-		s.t.Errorf("reboots (-want +got):\n%s", diff)
+	if !slices.Equal(got, want) {
+		s.t.Errorf("%v have rebooted, want %v", got, want)
 	}
 	if cordoned := s.cordoned(); cordoned != nil {
 		s.t.Errorf("%v are cordoned", cordoned)
@@ -127,9 +126,9 @@ type rebootPlan struct {
 	status int
 }
 
-func (s operatorSite) planReboot(nodes string, flags ...string) rebootPlan {
+func (s operatorSite) planReboot(nodes string) rebootPlan {
 	s.t.Helper()
-	r := s.provision(append([]string{"reboot", "--node", nodes, "--dry-run", "-o", "json"}, flags...)...)
+	r := s.provision("reboot", "--node", nodes, "--dry-run", "-o", "json")
 
 	plan := rebootPlan{t: s.t, status: r.status}
 	if err := json.Unmarshal([]byte(r.out), &plan.Plan); err != nil {

@@ -73,7 +73,7 @@ func TestI27ARolloutStopsAtAReplacedPodThatDoesNotStartWhateverItsRestartPolicy(
 
 	// The VMs of the first node start on the others. Those of the second go to the first, which is empty and broken.
 	site.test("VMs", func(t *testing.T, s operatorSite) {
-		var vms []standins.VM
+		vms := make([]standins.VM, 0, 6)
 		for _, node := range threeWorkers() {
 			vms = append(vms, standins.VM{Name: "a-of-" + node, Node: node}, standins.VM{Name: "b-of-" + node, Node: node})
 		}

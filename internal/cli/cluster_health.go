@@ -184,6 +184,30 @@ func (a *app) printHealthReport(report diagnosedReport, asJSON bool) error {
 	if asJSON {
 		return a.printJSON(report)
 	}
+	verdict := a.describeHealth(report)
+	unexplained := report.omitExplained()
+	a.printUnmanaged(unexplained.Unmanaged)
+	printFindings(a.out, unexplained, a.flags.output == "wide")
+	var diffs []health.ConfigDiff
+	for _, n := range report.Nodes {
+		if n.Config != nil {
+			diffs = append(diffs, *n.Config)
+		}
+		if n.Config != nil && n.Config.Unknown != "" && len(n.Problems) == 0 {
+			say(a.errOut, "warning: the machine config of %s was not compared: %s\n", n.Node, n.Config.Unknown)
+		}
+	}
+	if printPending(a.out, diffs) {
+		verdict += "; some config keys have not taken effect yet"
+	}
+	subject := report.Cluster + " is"
+	if a.flags.nodes != "" || a.flags.selector != "" || a.flags.exclude != "" {
+		subject = "the selected nodes of " + report.Cluster + " are"
+	}
+	return tell(a.out, "%s %s (nodes with problems: %d of %d)\n", subject, verdict, len(ailing(report.Nodes)), len(report.Nodes))
+}
+
+func (a *app) describeHealth(report diagnosedReport) string {
 	verdict := map[health.Status]string{health.Healthy: "healthy", health.Unhealthy: "unhealthy", health.Unknown: "of unknown health"}[report.Status]
 	if report.isPlannedRepair() {
 		verdict = "degraded by a node on hold"
@@ -200,29 +224,11 @@ func (a *app) printHealthReport(report diagnosedReport, asJSON bool) error {
 	case report.Healthy:
 		verdict += " and in sync"
 	}
-	unexplained := report.omitExplained()
-	a.printUnmanaged(unexplained.Unmanaged)
-	printFindings(a.out, unexplained, a.flags.output == "wide")
-	var diffs []health.ConfigDiff
-	for _, n := range report.Nodes {
-		if n.Config != nil {
-			diffs = append(diffs, *n.Config)
-		}
-		if n.Config != nil && n.Config.Unknown != "" && len(n.Problems) == 0 {
-			say(a.errOut, "warning: the machine config of %s was not compared: %s\n", n.Node, n.Config.Unknown)
-		}
-	}
 	if slices.ContainsFunc(report.Findings, isStorageWarning) {
 		verdict += "; its storage is degraded"
 	}
-	if printPending(a.out, diffs) {
-		verdict += "; some config keys have not taken effect yet"
-	}
-	subject := report.Cluster + " is"
-	if a.flags.nodes != "" || a.flags.selector != "" || a.flags.exclude != "" {
-		subject = "the selected nodes of " + report.Cluster + " are"
-	}
-	return tell(a.out, "%s %s (nodes with problems: %d of %d)\n", subject, verdict, len(ailing(report.Nodes)), len(report.Nodes))
+
+	return verdict
 }
 
 // printUnmanaged advises no removal in a stale clone, where the members are probably a colleague's new nodes.

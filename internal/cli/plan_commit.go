@@ -12,8 +12,10 @@ import (
 
 // planCommit shows the daemon's plan of a commit that is not merged.
 func (a *app) planCommit(cmd *cobra.Command, commit string) error {
-	ofRun := []string{"until", "reinstall", "accept-data-loss", "wipe-volumes", "wipe-data-disks", "outside-window", "no-drain", "evict-bare-pods", "kubeconfig", "all-at-once"}
-	ofRun = append(ofRun, "accept-degraded-storage")
+	ofRun := []string{
+		"until", "reinstall", "accept-data-loss", "accept-degraded-storage", "wipe-volumes", "wipe-data-disks", "outside-window",
+		"no-drain", "evict-bare-pods", "kubeconfig", "all-at-once",
+	}
 	if a.flags.nodes+a.flags.selector+a.flags.exclude != "" || slices.ContainsFunc(ofRun, cmd.Flags().Changed) {
 		return usageError("--commit plans a whole cluster as a merge would change it: omit the flags that select nodes or plan a job")
 	}

@@ -139,7 +139,7 @@ func TestStorageHasAFaultOnlyWhileDataIsAtRisk(t *testing.T) {
 	} {
 		now := operators.ReadStorage(t.Context(), tt.cluster, nil)
 
-		var got []int
+		got := make([]int, 0, len(now.Faults))
 		for _, f := range now.Faults {
 			got = append(got, f.Missing)
 		}
@@ -186,7 +186,7 @@ func TestAUsersCheckReplacesOursForItsOperator(t *testing.T) {
 		own := maintenance.Checks{tt.check}
 		drivers, err := operators.FindUncheckedDrivers(t.Context(), c, own, []string{"w-1"})
 
-		got := append(operators.ReadStorage(t.Context(), c, own).Awaited, drivers...)
+		got := slices.Concat(operators.ReadStorage(t.Context(), c, own).Awaited, drivers)
 		if diff := cmp.Diff(tt.want, got, cmpopts.EquateEmpty()); diff != "" || err != nil {
 			t.Errorf("%s: %v, awaited and unchecked (-want +got):\n%s", tt.check.Name, err, diff)
 		}
