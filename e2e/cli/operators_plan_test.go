@@ -103,6 +103,16 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 		s.wantRebooted("node-03")
 	})
 
+	site.test("two budgets cover one pod", func(t *testing.T, s operatorSite) {
+		second := strings.Replace(budgetOfMembers, "{name: member}", "{name: second}", 1)
+		s.Apply(t, "twice", deployment("member", 1, `{{template "prefers" "node-04"}}`)+budgetOfMembers+second)
+		s.AwaitReady(t, "twice", 1)
+
+		plan := s.planReboot(workers)
+		plan.wantHeld("node-04")
+		plan.wantNamed(upgrade.CodeBudget, "twice/member", "twice/second")
+	})
+
 	site.test("VMs migrate, are shut down or hold their node", func(t *testing.T, s operatorSite) {
 		s.StartKubeVirt(t, 0,
 			standins.VM{Name: "mobile", Node: "node-02", Strategy: standins.LiveMigrate, HasHotplugDisk: true},

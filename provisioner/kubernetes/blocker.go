@@ -13,6 +13,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/talos-provision/provision/internal/cluster/operators"
 )
@@ -131,20 +132,32 @@ func (s *snapshot) refusal(ctx context.Context, pod *corev1.Pod, o DrainOptions)
 	return ""
 }
 
-// findClosedBudget describes a budget that needs every pod of a Deployment, and that no operator owns. That of a StatefulSet
-// may open without an owner, when a database moves its primary.
+// findClosedBudget describes budgets that no operator owns, and that will never let the pod go. One budget of a StatefulSet
+// may still open, when a database moves its primary.
 func (s *snapshot) findClosedBudget(pod *corev1.Pod) string {
-	budgets, w := s.budgetsOf(pod), workloadOf(pod)
-	if len(budgets) != 1 || len(budgets[0].OwnerReferences) > 0 || !w.isKind("Deployment") || !ready(pod) {
+	budgets := s.budgetsOf(pod)
+	hasOwner := func(b *policyv1.PodDisruptionBudget) bool { return len(b.OwnerReferences) > 0 }
+	if slices.ContainsFunc(budgets, hasOwner) || !ready(pod) {
 		return ""
 	}
 
 	b, blocked := s.guarded(pod, Blocker{})
-	if !blocked || !b.Never {
+	w := workloadOf(pod)
+	switch {
+	case !blocked, !b.Never:
+		return ""
+	case len(budgets) > 1:
+		return b.Why + ": keep only one of them"
+	case !w.isKind("Deployment"):
 		return ""
 	}
 
-	return fmt.Sprintf("PodDisruptionBudget %s needs every pod of the %s: add a replica, or let the budget allow one disruption", b.Budget, w.ref())
+	remedy := "let the budget allow one disruption"
+	if least := budgets[0].Spec.MinAvailable; least != nil && least.Type == intstr.Int {
+		remedy = "add a replica, or " + remedy
+	}
+
+	return fmt.Sprintf("PodDisruptionBudget %s needs every pod of the %s: %s", b.Budget, w.ref(), remedy)
 }
 
 // terminating checks a deleted pod. A drain waits for it. It only is a blocker if it should have ended

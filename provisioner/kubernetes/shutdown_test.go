@@ -35,7 +35,7 @@ func TestOnlyThePodsOfDaemonSetsThatAShutdownHasFailedAreDeleted(t *testing.T) {
 	Upgrader{Cluster: c}.Workloads().DeleteShutDownPods(t.Context(), "w-1")
 
 	left, err := c.listPodsOn(t.Context(), "w-1")
-	var names []string
+	names := make([]string, 0, len(left))
 	for i := range left {
 		names = append(names, left[i].Name)
 	}
