@@ -50,6 +50,8 @@ func (e *eviction) explain(ctx context.Context, s *snapshot, pod *corev1.Pod) Bl
 		b.Why = describeGracePeriod(pod)
 	case operator.Never != "":
 		b.Why = operator.Never
+	case operator.Setback != "":
+		b.Why = operator.Setback
 	case e.heldFor.reason != "":
 		b.Why = e.heldFor.reason + "; to accept its downtime, run `" + workloadOf(pod).ref().SkipCommand(e.heldFor.ofFlux) + "`"
 	case e.answer != nil && !apierrors.HasStatusCause(e.answer, policyv1.DisruptionBudgetCause):

@@ -12,6 +12,8 @@ type Eviction struct {
 	Operator string
 	// Never says why that will not happen, and which setting of the operator changes it.
 	Never string
+	// Setback says why the operator's last attempt to move the pod has failed. It may try again.
+	Setback string
 	// ShutsDown is true for a VM that does not migrate.
 	ShutsDown bool
 }

@@ -1,6 +1,7 @@
 package operators
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -26,9 +27,10 @@ type (
 		Status struct {
 			Conditions     []instanceCondition `json:"conditions"`
 			MigrationState struct {
-				TargetNode string `json:"targetNode"`
-				Completed  bool   `json:"completed"`
-				Failed     bool   `json:"failed"`
+				TargetNode    string `json:"targetNode"`
+				Completed     bool   `json:"completed"`
+				Failed        bool   `json:"failed"`
+				FailureReason string `json:"failureReason"`
 			} `json:"migrationState"`
 		} `json:"status"`
 	}
@@ -93,7 +95,9 @@ func readKubeVirtRules(ctx context.Context, c Cluster) (evictionRule, error) {
 		if instance.Spec.EvictionStrategy == "" && len(installations) > 0 {
 			instance.Spec.EvictionStrategy = installations[0].Spec.Configuration.EvictionStrategy
 		}
-		evictions[instance.Metadata] = instance.judgeEviction()
+		eviction := instance.judgeEviction()
+		eviction.Setback = instance.describeFailedMigration()
+		evictions[instance.Metadata] = eviction
 	}
 
 	return func(pod *corev1.Pod, owner string) Eviction {
@@ -119,6 +123,16 @@ func DescribeMigration(ctx context.Context, c Cluster, pod *corev1.Pod) string {
 	}
 
 	return ""
+}
+
+func (m machineInstance) describeFailedMigration() string {
+	state := m.Status.MigrationState
+	if !state.Failed {
+		return ""
+	}
+
+	return "the last migration of KubeVirt's VM " + m.Metadata.String() + " has failed (" +
+		cmp.Or(state.FailureReason, "see its events") + "): remove that cause, or stop the VM"
 }
 
 func (m machineInstance) judgeEviction() Eviction {

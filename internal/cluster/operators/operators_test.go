@@ -278,3 +278,24 @@ func TestOnlyARunnerWithAJobIsAwaited(t *testing.T) {
 		}
 	}
 }
+
+func TestAMigrationIsEitherRunningOrASetbackUntilItHasSucceeded(t *testing.T) {
+	t.Parallel()
+	const vm = `apiVersion: kubevirt.io/v1, kind: VirtualMachineInstance, metadata: {namespace: shop, name: app}, status: {migrationState: `
+	launcher := podOf("kubevirt.io/v1", "VirtualMachineInstance", corev1.RestartPolicyNever)
+
+	for state, want := range map[string]struct{ runs, failed bool }{
+		"{}":                                 {},
+		"{targetNode: w-2}":                  {runs: true},
+		"{targetNode: w-2, completed: true}": {},
+		"{targetNode: w-2, completed: true, failed: true, failureReason: aborted}": {failed: true},
+	} {
+		c := with(vm + state + "}")
+		running := operators.DescribeMigration(t.Context(), c, launcher)
+		setback := operators.NewEvictions(c).Judge(t.Context(), launcher).Setback
+
+		if strings.Contains(running, "w-2") != want.runs || strings.Contains(setback, "aborted") != want.failed {
+			t.Errorf("%s: %q, %q", state, running, setback)
+		}
+	}
+}
