@@ -62,10 +62,17 @@ func WorkloadKind(owner schema.GroupVersionKind) schema.GroupVersionKind {
 
 // CountWantedPods returns how many pods an operator's resource wants to run. known is false if only its pods tell that.
 func CountWantedPods(owner *unstructured.Unstructured) (wanted int, known bool) {
-	if owner.GroupVersionKind().GroupKind() != (schema.GroupKind{Group: kubeVirtGroup, Kind: kindMachine}) {
-		return 0, false
+	switch owner.GroupVersionKind().GroupKind() {
+	case schema.GroupKind{Group: longhornGroup, Kind: "InstanceManager"}:
+		return 1, true
+	case schema.GroupKind{Group: kubeVirtGroup, Kind: kindMachine}:
+		return countWantedLaunchers(owner), true
 	}
 
+	return 0, false
+}
+
+func countWantedLaunchers(owner *unstructured.Unstructured) int {
 	strategy, _, _ := unstructured.NestedString(owner.Object, "spec", "runStrategy")
 	running, _, _ := unstructured.NestedBool(owner.Object, "spec", "running")
 	status, _, _ := unstructured.NestedString(owner.Object, "status", "printableStatus")
@@ -73,10 +80,10 @@ func CountWantedPods(owner *unstructured.Unstructured) (wanted int, known bool) 
 	runsAlways := running || strategy == "Always"
 	mayRun := strategy != "" && strategy != "Halted" && status != "Stopped"
 	if runsAlways || mayRun {
-		return 1, true
+		return 1
 	}
 
-	return 0, true
+	return 0
 }
 
 // readKubeVirtRules follows kubevirt, pkg/virt-api/webhooks/validating-webhook/admitters/pod-eviction-admitter.go.

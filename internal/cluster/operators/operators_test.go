@@ -299,3 +299,12 @@ func TestAMigrationIsEitherRunningOrASetbackUntilItHasSucceeded(t *testing.T) {
 		}
 	}
 }
+
+func TestAnInstanceManagerWantsItsPodWhateverHasChangedInIt(t *testing.T) {
+	t.Parallel()
+	manager := with("apiVersion: longhorn.io/v1beta2, kind: InstanceManager, metadata: {generation: 7}").decode()[0]
+
+	if wanted, known := operators.CountWantedPods(manager); wanted != 1 || !known {
+		t.Errorf("it wants %d pods, known %t", wanted, known)
+	}
+}

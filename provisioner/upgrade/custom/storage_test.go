@@ -46,15 +46,17 @@ func TestTheStorageChecksOfTheManualWaitForARecovery(t *testing.T) {
 	}
 	policies := map[string]string{}
 	for _, snippet := range userdocs.Snippets(t, "../../..", "docs/storage.md") {
-		if snippet.Lang == "yaml" {
-			policies[snippet.Section] = strings.TrimPrefix(snippet.Text, "upgrade:\n")
+		for operator, group := range map[string]string{"Rook": "ceph.rook.io", "Longhorn": "longhorn.io"} {
+			if snippet.Lang == "yaml" && strings.Contains(snippet.Text, group) {
+				policies[operator] = strings.TrimPrefix(snippet.Text, "upgrade:\n")
+			}
 		}
 	}
 	healthy := longhornVolume("attached", "healthy")
 	for name, c := range map[string]struct {
-		section string
-		objects []storageObject
-		failing string
+		operator string
+		objects  []storageObject
+		failing  string
 	}{
 		"clean":         {"Rook", []storageObject{cephCluster("HEALTH_OK"), cephBudget("rook-ceph-osd", "1")}, ""},
 		"a warning":     {"Rook", []storageObject{cephCluster("HEALTH_WARN"), cephBudget("rook-ceph-osd", "1")}, "ceph"},
@@ -69,7 +71,7 @@ func TestTheStorageChecksOfTheManualWaitForARecovery(t *testing.T) {
 		for _, o := range c.objects {
 			s.apply(o.resource.Group, o.resource.Version, o.resource.Resource, o.namespace, o.manifest)
 		}
-		got := seen(t, s.set(policies[c.section]), "w-1")
+		got := seen(t, s.set(policies[c.operator]), "w-1")
 		if !slices.Equal(slices.Sorted(maps.Keys(got)), strings.Fields(c.failing)) {
 			t.Errorf("%s: %v fail, want %q", name, got, c.failing)
 		}
