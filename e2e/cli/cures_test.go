@@ -180,6 +180,9 @@ func TestI24TheDaemonAppliesTheConfigThatIsPushedAfterAFailedUpgrade(t *testing.
 		t.Errorf("the failed upgrade has become %+v", got)
 	}
 	s.d.stays("the failed upgrade", func() bool { return s.machine("node-02").Installers() == installers })
+	if all, err := s.d.Suspensions(t.Context()); err != nil || len(all) != 1 {
+		t.Errorf("the suspensions are %+v (%v), but that of the failure must last (I19)", all, err)
+	}
 	s.wantCordoned("node-02")
 
 	s.pushTalos(broken, before)

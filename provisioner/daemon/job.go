@@ -106,7 +106,12 @@ func (jr *jobRunner) start(ctx context.Context, l *leading, j *job) error {
 // carryOut does the work of a job that is registered. A suspension from before is found here, and a later one finds the job (I19).
 func (jr *jobRunner) carryOut(ctx context.Context, j *job) error {
 	if j.automatic {
-		if err := jr.suspender.refuseSuspended(j.past.Cluster); err != nil {
+		work := web.UpgradeRequest{Cluster: j.past.Cluster}
+		if o, isRollout := j.op.(*rolloutOp); isRollout {
+			work = o.request
+		}
+
+		if err := jr.suspender.refuseAutomatic(work); err != nil {
 			j.cancel()
 			return err
 		}

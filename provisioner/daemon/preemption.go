@@ -1,12 +1,15 @@
 package daemon
 
 import (
+	"cmp"
+	"errors"
+
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // This file has the daemon's part when a config change goes before a stopped rollout of another kind (I24).
@@ -65,51 +68,62 @@ func (o *rolloutOp) noteFailedConfigs() {
 	})
 }
 
-// liftForCure ends the suspension after a failed rollout once the inventory has another config for a node that has failed (I19).
-// The rollout itself still waits for an operator, and keeps all rollouts but a config change from starting.
-func (ro *rolloutRunner) liftForCure(g source.Generation, cluster string) error {
-	if !ro.settings.get().AutoConfigure {
-		return nil
-	}
-	run, err := lastRun(ro.opts.Store, cluster)
-	if err != nil || !run.unfinished() {
-		return err
-	}
-	c, err := ro.registry(g).Find(cluster)
-	if err != nil || !ro.hasNewConfig(g, cluster, c.FindStarted(run.ID)) {
-		return err
+// refuseAutomatic is refuseSuspended for a rollout. A config change passes the suspension after a failed rollout once the inventory
+// has another config for a node that has failed (I24). The suspension lasts for all other work (I19).
+func (su *suspender) refuseAutomatic(r web.UpgradeRequest) error {
+	refusal := su.refuseSuspended(r.Cluster)
+	if !r.Config || !errors.Is(refusal, errSuspended) {
+		return refusal
 	}
 
-	found, err := ro.suspender.readSuspensions(g)
+	isCure, err := su.isCure(r.Cluster)
+	if isCure {
+		return nil
+	}
+
+	return cmp.Or(err, refusal)
+}
+
+// isCure reports whether a failed rollout is all that suspends a cluster, and the config of its failed node has changed since.
+func (su *suspender) isCure(cluster string) (bool, error) {
+	g := su.inventory.newestGeneration()
+	defer g.Pin()()
+
+	last, err := lastRun(su.opts.Store, cluster)
+	if err != nil || !last.unfinished() {
+		return false, err
+	}
+
+	failed := last.Run
+	if last.findPreemptedBy(last.ID) != "" {
+		failed = last.Other.Run
+	}
+
+	found, err := su.readSuspensions(g)
 	if err != nil {
-		return err
+		return false, err
 	}
-	kind := stopped{kind: rollout.Of(run.Software)}.kindName()
+
+	kind := stopped{kind: rollout.Of(failed.Software)}.kindName()
 	for _, s := range found.of(cluster) {
-		isOfRun := s.Cause == store.SuspendedByFailure && s.Kind == kind && !s.Since.Before(run.Started)
-		if !isOfRun || ro.inventory.predates(g, s) {
-			continue
-		}
-		ended, err := ro.suspender.endSuspension(found, s, cluster)
-		if err != nil {
-			return err
-		}
-		if ended {
-			message := "the inventory has another config for the node that has failed, which lifted this suspension: "
-			ro.events.announce(cluster, "", lifecycle.Pending, message+shownSuspension(s, cluster).Text(), ro.suspender.refuseSuspended(cluster))
-			ro.queue.retryUpgrades()
+		isOfRun := s.Cause == store.SuspendedByFailure && s.Kind == kind && !s.Since.Before(failed.Started)
+		if !isOfRun || su.inventory.predates(g, s) {
+			return false, nil
 		}
 	}
-	return nil
+
+	c, err := su.registry(g).Find(cluster)
+
+	return err == nil && su.hasNewConfig(g, cluster, c.FindStarted(failed.ID)), err
 }
 
 // hasNewConfig reports whether a generation has changed the config of a node on which a rollout has failed. started may be nil.
-func (ro *rolloutRunner) hasNewConfig(g source.Generation, cluster string, started *record.StartedRollout) bool {
+func (su *suspender) hasNewConfig(g source.Generation, cluster string, started *record.StartedRollout) bool {
 	if started == nil || g.Commit != nil && g.ID == started.FailedGeneration { // an exec: patch may print anything
 		return false
 	}
 	hasFailed := func(node string) bool { return started.FailedConfigs[node] != "" }
-	for node, digest := range ro.suspender.digestConfigs(g, cluster, hasFailed) {
+	for node, digest := range su.digestConfigs(g, cluster, hasFailed) {
 		if digest != started.FailedConfigs[node] {
 			return true
 		}

@@ -157,6 +157,13 @@ func (rc *reconciler) compare(ctx context.Context, name string) error {
 func (rc *reconciler) request(ctx context.Context, name string, old *requestedUpgrade, candidates []candidate) error {
 	next, found, err := nextDifference(candidates)
 	suspended := rc.suspender.refuseSuspended(name)
+	if suspended != nil {
+		configs := slices.DeleteFunc(slices.Clone(candidates), func(c candidate) bool { return !c.request.Config })
+		if cure, differs, _ := nextDifference(configs); differs && rc.suspender.refuseAutomatic(cure) == nil {
+			next, suspended = cure, nil
+		}
+	}
+
 	replaced := rc.queue.findRequest(name) != old
 	switch {
 	case replaced || ctx.Err() != nil: // a person has asked for something meanwhile, or the daemon stops

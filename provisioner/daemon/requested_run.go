@@ -28,7 +28,7 @@ func (rc *reconciler) continueUpgrade(l *leading, r *requestedUpgrade) error {
 		return rc.queue.dropRequested(request.Cluster)
 	}
 	if err == nil && r.Automatic {
-		err = rc.suspender.refuseSuspended(request.Cluster)
+		err = rc.suspender.refuseAutomatic(request)
 	}
 	if err != nil {
 		return err
@@ -188,7 +188,7 @@ func (rc *reconciler) settleRequested(l *leading, r *requestedUpgrade, result up
 		rc.queue.retryUpgrades() // the next plan says when the maintenance window opens
 		return
 	case mayPass(err) && r.Automatic:
-		rc.queue.retryLater(r, cmp.Or(rc.suspender.refuseSuspended(r.Request.Cluster), err))
+		rc.queue.retryLater(r, cmp.Or(rc.suspender.refuseAutomatic(r.Request), err))
 		return
 	case mayPass(err) && r.inherited:
 		rc.queue.retryLater(r, err)

@@ -93,9 +93,6 @@ var errCleanup = errors.New("the inventory no longer asks for the last rollout")
 
 // endWithdrawn is the daemon's own cleanup. Like all automatic work, it waits for the end of every suspension (I19).
 func (ro *rolloutRunner) endWithdrawn(ctx context.Context, g source.Generation, name string) error {
-	if err := ro.liftForCure(g, name); err != nil {
-		return err
-	}
 	if ro.suspender.refuseSuspended(name) != nil {
 		return nil //nolint:nilerr // the comparison reports it
 	}
