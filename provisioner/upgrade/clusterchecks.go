@@ -38,7 +38,7 @@ func leftCordonedFindings(plan Plan) []Finding {
 				return n.Action == ActionDone && n.machine.Last.Node == ""
 			}
 		}
-		if k := n.machine.Kubernetes; n.isCordonedControlPlane() && slices.ContainsFunc(drained, overtakes) {
+		if k := n.machine.Kubernetes; n.Role == ControlPlane && n.isLeftCordoned() && slices.ContainsFunc(drained, overtakes) {
 			f := Find(CodeControlPlaneLeftOut, n.Node, "it is a control plane that is still cordoned, and a second one would be drained before it is back in service")
 			f.Hint = "check the node, and then run " + wording.InlineCommand("kubectl", "uncordon", k.Name)
 			found = append(found, f)

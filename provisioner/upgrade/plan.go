@@ -307,12 +307,12 @@ func (p planner) schedule(plan *Plan) {
 	}
 }
 
-// leadingNodes names those that go first, one at a time. A control plane that an earlier rollout has left cordoned comes
-// before every other one, so that two are never out of service.
+// leadingNodes names those that go first, one at a time. A node that an earlier rollout has left cordoned comes before the
+// others, because it is out of service already, and no second control plane or node of its chassis may join it.
 func (p Plan) leadingNodes(canaries []string) []string {
 	var cordoned []string
 	for _, n := range p.with(ActionUpgrade) {
-		if n.isCordonedControlPlane() {
+		if n.isLeftCordoned() {
 			cordoned = append(cordoned, n.Node)
 		}
 	}
@@ -326,9 +326,9 @@ func (p Plan) leadingNodes(canaries []string) []string {
 	return slices.Concat(p.repaired(), canaries[:at], cordoned, canaries[at:])
 }
 
-func (n PlanNode) isCordonedControlPlane() bool {
+func (n PlanNode) isLeftCordoned() bool {
 	k := n.machine.Kubernetes
-	return n.Role == ControlPlane && k != nil && k.Ours && k.Unschedulable
+	return k != nil && k.Ours && k.Unschedulable
 }
 
 // minutesOf estimates a batch. A trial takes a minute.
