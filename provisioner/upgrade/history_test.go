@@ -98,11 +98,15 @@ func historySeeds() []uint64 {
 	if err != nil {
 		return []uint64{
 			0, 1, 2, 3, 4, 5,
+			198,  // a worker that was left cordoned shares its chassis
+			220,  // an interrupted upgrade is reverted while a check fails
 			390,  // a worker dies while the first probes run
+			619,  // a control plane is released after its rollout was confirmed without it
 			716,  // a downgrade stops above the version in git
 			795,  // a working control plane is to be repaired while another is dead
 			1330, // a broken node is a version ahead of the others
 			1486, // a cordoned node is renamed
+			1694, // the config of a failed node changes, and its upgrade is given up
 			1760, // git and a person exclude different nodes
 		}
 	}

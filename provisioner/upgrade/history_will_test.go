@@ -276,7 +276,8 @@ func (h *history) judgeStops(call string, b *box, blame func(string, ...any)) {
 // between the hooks of a node, so it counts if it failed before the turn or the job began.
 func (h *history) objections(b *box, t turn) []objection {
 	// I24: ill health does not block a repair. The world still judges the quorum.
-	repairs := h.records[b.Name].Repair && h.will.failedChange[b.Name]
+	record := h.records[b.Name]
+	repairs := record.Repair && (h.will.failedChange[b.Name] || h.revertsInterruptedUpgrade(record))
 	return slices.DeleteFunc(slices.Collect(maps.Keys(h.will.since)), func(o objection) bool {
 		since := h.will.since[o]
 		if !t.committed.IsZero() && !since.Before(t.committed) {

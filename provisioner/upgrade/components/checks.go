@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -17,7 +18,7 @@ func (r *Runner) clusterFindings(s survey, stops []upgrade.Version) []upgrade.Fi
 	}
 	for _, m := range s.excluded {
 		if m.Running.Role == upgrade.ControlPlane {
-			found = append(found, upgrade.Find(upgrade.CodeControlPlaneLeftOut, m.Name, "this control plane is excluded, but API server versions may only differ briefly"))
+			found = append(found, r.describeLeftOut(m))
 		}
 		found = append(found, r.kubeletFindings(m.Name, m.Kubernetes, r.o.Target)...)
 	}
@@ -25,6 +26,25 @@ func (r *Runner) clusterFindings(s survey, stops []upgrade.Version) []upgrade.Fi
 		found = append(found, r.kubeletFindings(k.Name, &k, r.o.Target)...)
 	}
 	return found
+}
+
+// describeLeftOut says why a control plane does not take part.
+func (r *Runner) describeLeftOut(m machine) upgrade.Finding {
+	const text = "this control plane %s, but API server versions may only differ briefly"
+
+	switch {
+	case slices.Contains(r.o.Exclude, m.Name):
+		return upgrade.Find(upgrade.CodeControlPlaneLeftOut, m.Name, text, "is excluded")
+	case m.Held != "":
+		return upgrade.Find(upgrade.CodeControlPlaneLeftOut, m.Name, text, "is on hold ("+m.Held+")")
+	}
+
+	// It was on hold when the rollout was confirmed (I16). A daemon that waits only reports the text.
+	f := upgrade.Find(upgrade.CodeControlPlaneLeftOut, m.Name, text, "is not part of the confirmed plan")
+	f.Text += ": " + advice.Resume.Of(r.o.Cluster).Inline() + " confirms one with it"
+	f.Hint = ""
+
+	return f
 }
 
 // nodeFindings returns the reasons not to upgrade one node.
