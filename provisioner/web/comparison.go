@@ -43,6 +43,8 @@ type UnmanagedMember struct {
 	// PowerOn is set if its file may have moved and its machine is silent. It comes before Command, because only the running
 	// machine shows which cluster it is in.
 	PowerOn string `json:"powerOn,omitempty"`
+	// Release is set if an operator holds its machine. It comes before Command, which the hold refuses.
+	Release string `json:"release,omitempty"`
 }
 
 // Text says what is wrong, and begins with the member's name.
@@ -57,6 +59,9 @@ func (m UnmanagedMember) Text() string {
 func (m UnmanagedMember) Remedy() string {
 	if m.PowerOn != "" {
 		return "power it on with `" + m.PowerOn + "`; if it will not come back, remove it with `" + m.Command + "`"
+	}
+	if m.Release != "" {
+		return "restore its file, or end its hold with `" + m.Release + "` and remove it with `" + m.Command + "`"
 	}
 	return "restore its file, or remove it with `" + m.Command + "`"
 }

@@ -180,6 +180,11 @@ func unmanagedMembers(f Facts) (found []web.Blocker) {
 			b.Step = advice.RunLine(m.PowerOn)
 		}
 
+		if m.Release != "" {
+			b.Instead = append(b.Instead, b.Step.If("to remove it after that"))
+			b.Step = advice.RunLine(m.Release).Noting("it is on hold: wait until the work on the machine is done")
+		}
+
 		if f.isCompared() {
 			found = append(found, b)
 		}

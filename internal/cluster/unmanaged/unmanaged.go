@@ -156,6 +156,23 @@ func (s Survey) advise(ctx context.Context, m *Member, unlisted []store.Machine,
 	default:
 		m.Command, m.Removable, m.Note = advice.Remove.Of(s.Cluster, m.Name).With("--dead").String(), true, "it does not respond"
 	}
+
+	if m.Removable && s.isHeld(*m, unlisted) {
+		m.Release = advice.Release.Of(s.Cluster, m.Name).String()
+	}
+}
+
+// isHeld leaves out the hold of a removal, which the removal passes.
+func (s Survey) isHeld(m Member, unlisted []store.Machine) bool {
+	i := slices.IndexFunc(unlisted, func(k store.Machine) bool { return k.ID == m.Machine })
+	if i < 0 {
+		return false
+	}
+
+	n := inventory.Node{Cluster: unlisted[i].Cluster, Name: unlisted[i].Node}
+	hold := s.Known.Find(n, unlisted[i].Facts).Hold
+
+	return hold != nil && !hold.Removed
 }
 
 // adviseMoved gives a member its removal, if its file has moved to another cluster and its machine has not followed.
