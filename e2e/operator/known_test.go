@@ -80,6 +80,14 @@ var knownDays = map[string]story{
 		{kind: moveNode, nodes: []string{"node-04"}, until: atRest},
 		{kind: emptyState},
 	}},
+	"the file of a worker is deleted while it is held and off": {events: []event{
+		{kind: hold, nodes: []string{"node-05"}, variant: true, until: atRest},
+		{kind: deleteNode, nodes: []string{"node-05"}},
+	}},
+	"a dead control plane is replaced while git names a version that does not boot": {events: []event{
+		{kind: badVersion, until: afterStep},
+		{kind: deadServer, nodes: []string{"node-01"}},
+	}},
 	"the file of a worker moves to another cluster": {hasDaemon: true, events: []event{
 		{kind: moveNode, nodes: []string{"node-05"}},
 	}},

@@ -29,10 +29,16 @@ func findWaiting(kind string) func(Facts) []web.Blocker {
 	}
 }
 
-// canWait is also true for new nodes that have failed to install, because the cluster runs without them.
+// canWait is also true for new nodes that have failed to install, because the cluster runs without them. It does not run well
+// without a control plane that has got its config.
 func (f Facts) canWait(j record.OpenJob) bool {
 	addsNodes := j.Kind == record.KindInstall && len(j.Targets) == 0
-	return j.Overtaken || addsNodes && f.findJob(j.Run).Outcome == store.PastFailed
+	hasFailed := addsNodes && f.findJob(j.Run).Outcome == store.PastFailed
+
+	nodes, _ := inventory.ParseHostlist(j.Nodes) // a rollout names none
+	isMissed := slices.ContainsFunc(nodes, func(name string) bool { return f.findHealth(name).Member && f.isMissingControlPlane(name) })
+
+	return j.Overtaken || hasFailed && !isMissed
 }
 
 // controlPlaneInstallations come before a stopped rollout, which an etcd without that member cannot spare a node for.
