@@ -128,9 +128,16 @@ func (r *Runner) Uncordon(ctx context.Context, all bool) (Result, error) {
 		if err != nil {
 			return err
 		}
+		_, outdated, err := r.splitReinstalled(ctx, r.run, records)
+		if err != nil {
+			return err
+		}
 		for _, m := range s.Machines {
 			if record, found := findRecord(records, m); found {
 				m.Last = record
+			}
+			if _, isOutdated := findRecord(outdated, m); isOutdated {
+				m.Last.UUID = m.Running.Facts.UUID
 			}
 			if !all && (!m.Last.isOpen() || slices.Contains(r.run.Excluded, m.Last.Node)) {
 				continue

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/restore"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -106,11 +107,30 @@ func (s runStore) ReplaceRecords(_ context.Context, records []upgrade.Record) er
 	return nil
 }
 
-// IsReinstalled reports whether the installation that configured a node began after a record was written.
+// IsReinstalled reports whether the installation that configured a node began after a record was written. A new mainboard counts
+// too, because the turn of the old one could never end.
 func (s runStore) IsReinstalled(_ context.Context, r upgrade.Record) (bool, error) {
 	installed, _, err := s.u.State.Node(r.Cluster, r.Node)
 	second, _, _ := strings.Cut(lifecycle.NewRunID(r.Since), "-") // the ID of a job begins with its time
-	return installed.Since.After(r.Since) && installed.ConfiguredBy > second, err
+	return installed.Since.After(r.Since) && installed.ConfiguredBy > second || s.hasNewBoard(r), err
+}
+
+// hasNewBoard is only true if the inventory names the machine that runs as the node now (I5).
+func (s runStore) hasNewBoard(r upgrade.Record) bool {
+	n, err := s.u.live.Node(r.Node)
+	if err != nil {
+		return false
+	}
+
+	m := s.u.live.Machine(n)
+	if m == nil || !m.Running.Reached || m.Conflict != "" {
+		return false
+	}
+
+	was, is := identity.NormalizeUUID(r.UUID), identity.NormalizeUUID(m.Running.Facts.UUID)
+	isOtherBoard := was != "" && is != "" && was != is
+
+	return isOtherBoard && s.u.live.ConfirmMachine(n, m.Running.Facts) == nil
 }
 
 // InstallOrders returns what NoteInstallOrder has stored, by host.
