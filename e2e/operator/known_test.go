@@ -88,6 +88,11 @@ var knownDays = map[string]story{
 		{kind: badVersion, until: afterStep},
 		{kind: deadServer, nodes: []string{"node-01"}},
 	}},
+	"a control plane gets a new mainboard in its turn, and a node is added": {pinsDisks: true, events: []event{
+		{kind: reboot, until: atBoot, pauseAt: "node-01"},
+		{kind: swappedPart, nodes: []string{"node-01"}, until: atRest},
+		{kind: addNode, nodes: []string{"node-06"}},
+	}},
 	"the file of a worker moves to another cluster": {hasDaemon: true, events: []event{
 		{kind: moveNode, nodes: []string{"node-05"}},
 	}},

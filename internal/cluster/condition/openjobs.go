@@ -1,10 +1,12 @@
 package condition
 
 import (
+	"encoding/json"
 	"slices"
 
 	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
@@ -39,6 +41,22 @@ func (f Facts) canWait(j record.OpenJob) bool {
 	isMissed := slices.ContainsFunc(nodes, func(name string) bool { return f.findHealth(name).Member && f.isMissingControlPlane(name) })
 
 	return j.Overtaken || hasFailed && !isMissed
+}
+
+// findContinuation returns the stopped rollout's own command if `resume` would take up a job that can wait instead, or "".
+func (f Facts) findContinuation() string {
+	isAhead := func(j record.OpenJob) bool { return !j.Overtaken && f.canWait(j) }
+	own := first(f.Record.Open, func(j record.OpenJob) bool { return j.IsRollout() && j.Run == f.Rollout.ID })
+
+	var request web.UpgradeRequest
+	if !slices.ContainsFunc(f.Record.Open, isAhead) || f.IsWithdrawn || json.Unmarshal(own.Request, &request) != nil {
+		return ""
+	}
+
+	request.Cluster = f.Cluster
+	request.Continue = true
+
+	return commandline.OfRollout(rollout.Of(f.Rollout.Software), request)
 }
 
 // controlPlaneInstallations come before a stopped rollout, which an etcd without that member cannot spare a node for.

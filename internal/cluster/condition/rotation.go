@@ -56,6 +56,9 @@ func (f Facts) continueRollout() advice.Step {
 	if f.currentPass() != "" {
 		return f.continueRotation()
 	}
+	if command := f.findContinuation(); command != "" {
+		return advice.RunLine(command)
+	}
 	return f.resume()
 }
 
