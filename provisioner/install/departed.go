@@ -16,6 +16,10 @@ import (
 // Departed returns the records that an unfinished run has not taken to their goal, and whose machines the inventory no
 // longer has under any name (I11). over means that the run has lost a node, and has nothing left to do for the others.
 func Departed(s *store.Store, r store.Run, nodes []inventory.Node) (departed []store.Node, over bool, err error) {
+	if mayHaveAnyMachine(nodes) {
+		return nil, false, nil
+	}
+
 	listed := make(map[string]bool, len(nodes))
 	for _, n := range nodes {
 		listed[n.ID()] = true
@@ -51,6 +55,10 @@ func Departed(s *store.Store, r store.Run, nodes []inventory.Node) (departed []s
 // DepartedFailures returns the records of new nodes that a finished run has given up, and whose machines the inventory no longer
 // has under any name. The record of a machine that has been Ready stays, because it may still be a member.
 func DepartedFailures(s *store.Store, nodes []inventory.Node) ([]store.Node, error) {
+	if mayHaveAnyMachine(nodes) {
+		return nil, nil
+	}
+
 	records, err := s.Nodes("")
 	if err != nil {
 		return nil, err
@@ -94,6 +102,11 @@ func (c *Controller) ForgetDepartedFailures(nodes []inventory.Node) error {
 	}
 
 	return c.forget(failures)
+}
+
+// mayHaveAnyMachine reports whether a file could not be read completely. It may be that of a renamed node (I14).
+func mayHaveAnyMachine(nodes []inventory.Node) bool {
+	return slices.ContainsFunc(nodes, inventory.Node.Damaged)
 }
 
 // presentMachines returns the IDs of the machines that the nodes have, or may have.

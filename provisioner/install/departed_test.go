@@ -1,6 +1,9 @@
 package install
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -17,6 +20,14 @@ func TestAStoppedRunEndsWhenItsNodesHaveLeftTheInventory(t *testing.T) {
 	one, two := nodeOf("a", 1), nodeOf("a", 2)
 	renamed, moved := one, one
 	renamed.Name, moved.Cluster = "other", "b"
+
+	folder := t.TempDir()
+	errWrite := os.WriteFile(filepath.Join(folder, "other.yaml"), []byte("serial: [\n"), 0o600)
+	broken, _, errLoad := inventory.Load(folder)
+	if err := errors.Join(errWrite, errLoad); err != nil {
+		t.Fatal(err)
+	}
+
 	for name, tt := range map[string]struct {
 		nodes      []inventory.Node
 		records    []string
@@ -25,6 +36,7 @@ func TestAStoppedRunEndsWhenItsNodesHaveLeftTheInventory(t *testing.T) {
 		"both are deleted": {nil, []string{}, false},
 		"one is deleted":   {[]inventory.Node{two}, []string{"a/node-2"}, true},
 		"one is renamed":   {[]inventory.Node{renamed}, []string{"a/node-1"}, true},
+		"a file is broken": {broken.Nodes, []string{"a/node-1", "a/node-2"}, true},
 		"one is moved":     {[]inventory.Node{moved}, []string{"a/node-1"}, true},
 	} {
 		t.Run(name, func(t *testing.T) {

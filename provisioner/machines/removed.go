@@ -62,7 +62,7 @@ func EndRemovals(s *store.Store, nodes []inventory.Node) error {
 		return err
 	}
 	for _, n := range nodes {
-		if n.Install {
+		if n.Install || n.Damaged() { // install: true may be in the part that was not read (I20)
 			continue
 		}
 		if f := known.Find(n, n.Facts()); f.Hold != nil && f.Hold.Removed && f.owns(*f.Hold) && !f.Removed.IsZero() {

@@ -9,8 +9,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
-// Unlisted returns the machines that no node of a whole inventory is, or may be.
+// Unlisted returns the machines that no node of a whole inventory is, or may be. A damaged node may be any of them.
 func (k *Known) Unlisted(nodes []inventory.Node) []store.Machine {
+	if slices.ContainsFunc(nodes, inventory.Node.Damaged) {
+		return nil
+	}
+
 	listed := make(map[string]bool, len(nodes))
 	for _, f := range k.FindAll(nodes) {
 		for _, m := range f.all() {

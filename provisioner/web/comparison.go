@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/pending"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -36,6 +37,7 @@ type UnmanagedMember struct {
 	Role    string `json:"role"`
 	Address string `json:"address,omitempty"`
 	// Command removes it from the cluster. Note says why it is not a plain `provision remove`.
+	// While a file with errors may be its own, Command only shows those errors.
 	Command string `json:"command"`
 	Note    string `json:"note,omitempty"`
 	// MovedTo is the cluster that has its file now, or "".
@@ -57,6 +59,9 @@ func (m UnmanagedMember) Text() string {
 
 // Remedy names both ways to end the drift.
 func (m UnmanagedMember) Remedy() string {
+	if m.Command == advice.Validate.Of("").String() {
+		return "fix the errors that `" + m.Command + "` shows"
+	}
 	if m.PowerOn != "" {
 		return "power it on with `" + m.PowerOn + "`; if it will not come back, remove it with `" + m.Command + "`"
 	}

@@ -121,7 +121,8 @@ func (r Registry) Sync(read ...string) (done bool, err error) {
 		if m.found[name].Name != name {
 			renamed = append(renamed, name)
 		}
-		if ids := m.machines[name]; len(ids) > 0 && !m.guessed[name] && !slices.Equal(ids, m.found[name].Machines) {
+		isCertain := !m.guessed[name] && !slices.ContainsFunc(m.nodes[name], inventory.Node.Damaged)
+		if ids := m.machines[name]; len(ids) > 0 && isCertain && !slices.Equal(ids, m.found[name].Machines) {
 			if _, err := m.save(name, func(*record.Cluster) {}); err != nil {
 				return false, err
 			}

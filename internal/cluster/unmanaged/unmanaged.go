@@ -140,6 +140,10 @@ func (s Survey) advise(ctx context.Context, m *Member, unlisted []store.Machine,
 		}
 		return
 	}
+	if slices.ContainsFunc(s.Files, inventory.Node.Damaged) { // I14
+		m.Command, m.Note = advice.Validate.Of(s.Cluster).String(), "a file with errors may be its own"
+		return
+	}
 	s.recall(m, unlisted)
 	if provider := m.object.ProviderID; m.Machine == "" && provider != "" && !strings.HasPrefix(provider, "talos://") {
 		return // a cloud controller adds and deletes such Nodes

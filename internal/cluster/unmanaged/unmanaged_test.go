@@ -2,6 +2,8 @@ package unmanaged
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -75,9 +77,26 @@ func (s *scene) record(facts identity.Facts) {
 	s.Known = machines.Told([]store.Node{{Cluster: "prod", Name: "n2", Machine: "m2", Facts: facts}}, nil)
 }
 
+func loadBrokenNode(t *testing.T) inventory.Node {
+	t.Helper()
+
+	folder := t.TempDir()
+	if err := os.WriteFile(filepath.Join(folder, "n9.yaml"), []byte("uuid: [\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	tree, _, err := inventory.Load(folder)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return tree.Nodes[0]
+}
+
 func TestAMemberWithoutAFileGetsTheCommandThatRemovesIt(t *testing.T) {
 	t.Parallel()
 	const remove = "provision remove n2 --cluster prod"
+	broken := loadBrokenNode(t)
 	for name, c := range map[string]struct {
 		change func(*scene)
 		want   []string
@@ -90,8 +109,9 @@ func TestAMemberWithoutAFileGetsTheCommandThatRemovesIt(t *testing.T) {
 			s.joinEtcd()
 			s.dead, s.Objects = true, s.Objects[:1]
 		}, []string{"controlplane: " + remove + " --dead"}},
-		"a Node that runs no Talos": {func(s *scene) { s.dead = true }, []string{"worker: kubectl delete node n2"}},
-		"a Node of a cloud":         {func(s *scene) { s.Objects[1].ProviderID = "aws:///a/i-1" }, nil},
+		"a Node that runs no Talos":    {func(s *scene) { s.dead = true }, []string{"worker: kubectl delete node n2"}},
+		"a broken file may be its own": {func(s *scene) { s.addFile(broken, "") }, []string{"worker: provision inventory validate"}},
+		"a Node of a cloud":            {func(s *scene) { s.Objects[1].ProviderID = "aws:///a/i-1" }, nil},
 		"a Node with a provider that the state knows": {func(s *scene) {
 			s.Objects[1].ProviderID = "hrobot://1"
 			s.record(identity.Facts{UUID: uuid})
