@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/safety/isolation"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -29,13 +30,21 @@ See ` + wording.ManualURL("inventory.md"),
 	)
 }
 
-// loadInventory reads the whole inventory and prints what is wrong in it. It returns an error if a file has errors,
-// because then the values of every node may be wrong. It does not print findings of the expected rules.
+// loadInventory reads the whole inventory and prints what is wrong in it. It returns an error if a file has errors
+// that concern the command. It does not print findings of the expected rules.
 func (a *app) loadInventory(c settings.File, expected ...inventory.Rule) (*inventory.Tree, error) {
 	tree, findings, err := a.readInventory(c)
 	if err != nil {
 		return nil, err
 	}
+
+	read := isolation.Inventory{Folder: c.Inventory, Nodes: tree.Nodes, Findings: findings}
+	if findings.HasErrors() && read.Allows(a.rule.needs, a.namedNodes(tree)) {
+		a.tolerateErrors(read)
+
+		return tree, nil
+	}
+
 	a.printFindings(slices.DeleteFunc(slices.Clone(findings), func(f inventory.Finding) bool { return slices.Contains(expected, f.Rule) }))
 	if findings.HasErrors() {
 		return nil, usageError("the inventory %s has errors: nothing was done", c.Inventory)

@@ -53,6 +53,9 @@ func (s *session) withOwnDaemon(ctx context.Context, n need, command func(contex
 			return err
 		}
 	}
+	if err := s.checkLeasedAddresses(n.duty); err != nil {
+		return err
+	}
 	state, err := s.openState(ctx, n)
 	if err != nil {
 		return err

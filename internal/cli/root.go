@@ -19,6 +19,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/cmd/provision/shown"
+	"github.com/talos-provision/provision/internal/safety/isolation"
 	"github.com/talos-provision/provision/internal/setup/sops"
 )
 
@@ -83,6 +84,8 @@ type app struct {
 	bmcs *bmc.Pool
 	// loaded is the first configuration that the command has read, or nil.
 	loaded atomic.Pointer[settings.File]
+	// tolerated is nil unless the command goes on although the inventory has errors.
+	tolerated atomic.Pointer[isolation.Inventory]
 	// placedOut and placedErrOut are behind out and errOut.
 	placedOut, placedErrOut placingWriter
 	// commit is nil unless the command reads a daemon's checkout in place of a clone.

@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/talos-provision/provision/internal/safety/isolation"
 )
 
 // rule says which of the shared flags work for a command, and what its argument names. Every command
@@ -25,6 +27,8 @@ type rule struct {
 	readsDaemonCommit bool
 	// rewritesInventory means that it needs the operator's clone, and never a daemon's checkout.
 	rewritesInventory bool
+	// needs is the part of the inventory that must be free of errors. ruleOf sets it.
+	needs isolation.Need
 }
 
 var (
@@ -119,11 +123,36 @@ var rules = map[string]rule{
 	"bmc media eject":  unaskedBMCRule,
 }
 
+// commandsByNeed has the commands that can go on beside an error in the inventory. All others need everything.
+var commandsByNeed = map[isolation.Need][]string{
+	isolation.Clusters: {
+		"", "plan", "install", "upgrade", "reboot", "remove", "wipe", "resume", "inventory show", "inventory render",
+		"assets list", "assets pull", "cluster bootstrap", "cluster defrag", "cluster restore", "config diff", "config apply", "config render",
+	},
+	isolation.Running: {"cluster health", "cluster backup", "cluster kubeconfig"},
+	isolation.Machines: {
+		"hold", "release", "stop", "suspend", "status", "watch", "events", "console", "bmc", "bmc boot", "bmc media insert", "bmc media eject",
+	},
+}
+
+// needOf takes a key of rules.
+func needOf(path string) isolation.Need {
+	for need, paths := range commandsByNeed {
+		if slices.Contains(paths, path) {
+			return need
+		}
+	}
+
+	return isolation.Everything
+}
+
 // ruleOf returns the rule of the command with a path such as "bmc power on".
 func ruleOf(path string) rule {
 	for {
 		above := strings.LastIndex(path, " ")
 		if r, found := rules[path]; found || above < 0 {
+			r.needs = needOf(path)
+
 			return r
 		}
 		path = path[:above]

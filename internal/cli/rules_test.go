@@ -16,6 +16,18 @@ func leaves(root *cobra.Command) []*cobra.Command {
 	return slices.DeleteFunc(documented(root), isGroup)
 }
 
+func TestEveryNeedBelongsToARule(t *testing.T) {
+	t.Parallel()
+
+	for need, paths := range commandsByNeed {
+		for _, path := range paths {
+			if _, found := rules[path]; !found || ruleOf(path).needs != need {
+				t.Errorf("%q has no rule of its own, or two needs", path)
+			}
+		}
+	}
+}
+
 func TestEveryCommandHasARuleAndOneTopic(t *testing.T) {
 	t.Parallel()
 	root, help := testRoot(), provision(t, "--help").out

@@ -36,6 +36,9 @@ active, or a usage or configuration error.`,
 // stop has the exit statuses on which scripts rely, also where it only suspends the cluster.
 func (s *session) stop(ctx context.Context, d client) (err error) {
 	if own, is := d.daemonAPI.(*daemon.Own); is { // a daemon that starts later must stay away
+		if err := s.suspendBrokenCluster(ctx, d); err != nil {
+			return err
+		}
 		if err = own.Stop(web.OnBehalfOf(ctx, userName()), s.flags.cluster); errors.Is(err, web.ErrNotFound) {
 			err = errNoDaemon()
 		}

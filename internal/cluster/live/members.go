@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/safety/isolation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -17,10 +18,11 @@ func (c *Cluster) Follow(newest func() source.Generation) { c.newest = newest }
 // Follows reports whether Follow was given a daemon's inventory.
 func (c *Cluster) Follows() bool { return c.newest != nil }
 
-// Reload reads the folder again. If it has errors, somebody may be editing it, and the last version stays in use.
+// Reload reads the folder again. If it has errors that concern the cluster, somebody may be editing it, and the last
+// version stays in use.
 func (c *Cluster) Reload(ctx context.Context) {
 	tree, findings, err := inventory.Load(c.Inventory)
-	if err == nil && findings.HasErrors() {
+	if err == nil && !c.canUse(tree, findings) {
 		err = fmt.Errorf("it has errors: %s", findings[0])
 	}
 	if err != nil {
@@ -34,6 +36,22 @@ func (c *Cluster) Reload(ctx context.Context) {
 		c.Fleet.Replace(tree.Nodes)
 	}
 	c.reloaded = tree
+}
+
+// canUse reports whether no error of an inventory concerns the work.
+func (c *Cluster) canUse(tree *inventory.Tree, findings inventory.Findings) bool {
+	own := slices.DeleteFunc(slices.Clone(tree.Nodes), func(n inventory.Node) bool { return n.Cluster != c.Name })
+	haveSameTalos := func(a, b inventory.Node) bool { return a.TalosVersion == b.TalosVersion }
+
+	need := isolation.Clusters
+	switch {
+	case c.Follows(): // a daemon rejects an inventory as a whole
+		need = isolation.Everything
+	case slices.EqualFunc(own, c.Nodes(), haveSameTalos): // the command has accepted these versions
+		need = isolation.Running
+	}
+
+	return isolation.Inventory{Folder: c.Inventory, Nodes: tree.Nodes, Findings: findings}.Allows(need, own)
 }
 
 func (o Options) withStandIns(tree *inventory.Tree) *inventory.Tree {
