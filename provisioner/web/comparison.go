@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/pending"
-	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -37,9 +36,10 @@ type UnmanagedMember struct {
 	Role    string `json:"role"`
 	Address string `json:"address,omitempty"`
 	// Command removes it from the cluster. Note says why it is not a plain `provision remove`.
-	// While a file with errors may be its own, Command only shows those errors.
 	Command string `json:"command"`
 	Note    string `json:"note,omitempty"`
+	// Uncertain means that a file with errors may be its own. Command then only shows those errors.
+	Uncertain bool `json:"uncertain,omitempty"`
 	// MovedTo is the cluster that has its file now, or "".
 	MovedTo string `json:"movedTo,omitempty"`
 	// PowerOn is set if its file may have moved and its machine is silent. It comes before Command, because only the running
@@ -59,7 +59,7 @@ func (m UnmanagedMember) Text() string {
 
 // Remedy names both ways to end the drift.
 func (m UnmanagedMember) Remedy() string {
-	if m.Command == advice.Validate.Of("").String() {
+	if m.Uncertain {
 		return "fix the errors that `" + m.Command + "` shows"
 	}
 	if m.PowerOn != "" {

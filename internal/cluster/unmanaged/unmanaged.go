@@ -142,6 +142,7 @@ func (s Survey) advise(ctx context.Context, m *Member, unlisted []store.Machine,
 	}
 	if slices.ContainsFunc(s.Files, inventory.Node.Damaged) { // I14
 		m.Command, m.Note = advice.Validate.Of(s.Cluster).String(), "a file with errors may be its own"
+		m.Uncertain = true
 		return
 	}
 	s.recall(m, unlisted)
