@@ -10,7 +10,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configdiff"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -107,7 +106,7 @@ func (s *system) validate(ctx context.Context, data []byte) (config.Provider, []
 	if err := unsupported(data, minor); err != nil {
 		return nil, nil, parse(err)
 	}
-	cfg, err := configloader.NewFromBytes(data)
+	cfg, err := s.loadConfig(data)
 	if err != nil {
 		return nil, nil, parse(err)
 	}

@@ -3,8 +3,6 @@ package talosnode
 import (
 	"fmt"
 	"slices"
-
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 )
 
 // boot starts what the machine was told to boot. The content of the disk decides between
@@ -39,7 +37,7 @@ func (n *Node) boot() (*system, error) {
 		s.mode = configured
 	} else if disk.Configured() {
 		s.mode = configured
-		if s.config, err = configloader.NewFromBytes(disk.MachineConfig); err != nil {
+		if s.config, err = s.loadConfig(disk.MachineConfig); err != nil {
 			return nil, fmt.Errorf("reading the machine config on the disk of the emulated Talos node at %s: %w", n.cfg.Address, err)
 		}
 		if s.refusesConfig() {

@@ -221,6 +221,9 @@ func (j *rotationJob) checkBeginning(ctx context.Context, plan upgrade.Plan) err
 		if f.Blocks != upgrade.ScopeNote || f.Code == upgrade.CodeNodeForeign {
 			j.planned.refuse("%s", fitHintToRotation(f))
 		}
+		if f.Code == upgrade.CodeNotCompared {
+			j.planned.refuse("%s: %s. It may contain a secret, so rotate with `talosctl rotate-ca`, or update provision", f.Node, f.Text)
+		}
 	}
 	controlPlanes := 0
 	for _, n := range plan.Nodes {

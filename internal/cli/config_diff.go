@@ -32,7 +32,7 @@ func diffLines(diffs []health.ConfigDiff) []diffLine {
 	byName := make(map[string]health.ConfigDiff, len(diffs))
 	sameness := func(d health.ConfigDiff) string {
 		byName[d.Node] = d
-		parts := []string{d.Refusal, d.Unknown}
+		parts := append([]string{d.Refusal, d.Unknown}, d.NotCompared...)
 		for _, c := range d.Changes {
 			parts = append(append(parts, keyHeading(c.Key, nil)), c.Diff...)
 		}
@@ -41,7 +41,7 @@ func diffLines(diffs []health.ConfigDiff) []diffLine {
 	var all []diffLine
 	for _, g := range grouped(diffs, sameness, func(d health.ConfigDiff) string { return d.Node }) {
 		d := byName[g.names[0]]
-		if len(d.Changes) == 0 && d.Refusal == "" && d.Unknown == "" {
+		if len(d.Changes) == 0 && d.Refusal == "" && d.Unknown == "" && len(d.NotCompared) == 0 {
 			continue
 		}
 		all = append(all, diffLine{markNodes, foldNames(g.names)})
@@ -60,6 +60,9 @@ func diffLines(diffs []health.ConfigDiff) []diffLine {
 		}
 		if d.Unknown != "" {
 			all = append(all, diffLine{markProblem, "not compared: " + d.Unknown})
+		}
+		if len(d.NotCompared) > 0 {
+			all = append(all, diffLine{markProblem, "kept and not compared, because this version of provision cannot read it: " + strings.Join(d.NotCompared, ", ")})
 		}
 		if d.Hint != "" {
 			all = append(all, diffLine{markProblem, "-> " + d.Hint})

@@ -27,6 +27,8 @@ type ConfigDiff struct {
 	Refusal string `json:"refusal,omitempty"`
 	// Unknown says why the node could not be compared.
 	Unknown string `json:"unknown,omitempty"`
+	// NotCompared names the documents and keys of a newer Talos that only the node has. They are kept.
+	NotCompared []string `json:"notCompared,omitempty"`
 	// Hint is the remedy for a node whose secrets differ from the inventory's.
 	Hint string `json:"hint,omitempty"`
 	// Pending are the keys that the node has already, but that have had no effect yet. They are no difference.
@@ -74,6 +76,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) ([]*ConfigDiff, []
 			drifts[i] = found.Drift
 			d := &ConfigDiff{Node: n.Name, Keys: append([]machineconfig.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
 			d.Pending, d.Hint = r.pendingOf(n, found), r.secretsHint(n, found)
+			d.NotCompared = found.NotCompared
 			if diffs[i] = d; err != nil {
 				d.Unknown = err.Error()
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"gopkg.in/yaml.v3"
 
+	effective "github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -85,6 +86,10 @@ func (g Given) Derive(running []RunningNode) (Derivation, error) {
 		return Derivation{}, errors.New("no control plane was read, and only its config has the cluster's secrets: specify a talosconfig whose endpoints are control planes")
 	}
 	for i := range nodes {
+		if unknown := effective.ListUnknown(nodes[i].Config.Data()); len(unknown) > 0 {
+			return Derivation{}, fmt.Errorf("this version of provision cannot read %s in the machine config of %s, so no patch could set that: keep full configs with machineConfig instead",
+				strings.Join(unknown, ", "), nodes[i].Node.Name)
+		}
 		if err := nodes[i].prepare(); err != nil {
 			return Derivation{}, fmt.Errorf("read the machine config of %s: %w", nodes[i].Node.Name, err)
 		}

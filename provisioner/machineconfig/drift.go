@@ -57,6 +57,8 @@ type Drift struct {
 	Refusal string
 	// Whole is the wanted config with the versions of Kubernetes that run.
 	Whole Config
+	// NotCompared names the documents and keys of a newer Talos that only the node has. Whole and Live keep them.
+	NotCompared []string
 	// Live has only those changes of Whole that need no reboot. It is empty if there are none, or if they
 	// make no valid config without the others.
 	Live Config
@@ -152,11 +154,29 @@ func Compare(running, wanted Config) (Drift, error) {
 			return Drift{}, err
 		}
 	}
+	if after, err = drift.keepUnknown(running, after); err != nil {
+		return Drift{}, err
+	}
 	if written := differences(before, after); len(written) > 0 {
 		drift.compared = &compared{running: running, wanted: wanted, written: written, key: tree(after).fingerprintKeys()[0]}
 		err = drift.judge(before, after)
 	}
 	return drift, err
+}
+
+// keepUnknown adds to Whole what this program cannot read of the running config, and returns the documents of the result.
+func (d *Drift) keepUnknown(running Config, whole []document) ([]document, error) {
+	merged, kept, err := effective.KeepUnknown(running.Data(), d.Whole.Data())
+	if err != nil || len(kept) == 0 {
+		return whole, err
+	}
+
+	d.NotCompared = kept
+	if d.Whole, err = Parse(merged); err != nil {
+		return nil, err
+	}
+
+	return documentsOf(merged)
 }
 
 // judge fills in what the differences between the documents mean.

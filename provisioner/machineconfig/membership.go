@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	effective "github.com/talos-provision/provision/internal/config/canonical"
 )
 
 // Membership is what a config says about how its node is found in its cluster.
@@ -22,7 +22,7 @@ type Membership struct {
 // Membership reads these values from the config. Those that cannot be read stay empty.
 func (c Config) Membership() Membership {
 	m := Membership{VIPs: slices.Clone(c.of().facts.links.vips)}
-	if provider, err := configloader.NewFromBytes(c.Data()); err == nil && provider.K8sClusterConfig() != nil {
+	if provider, err := effective.LoadKnown(c.Data()); err == nil && provider.K8sClusterConfig() != nil {
 		m.Cluster = provider.K8sClusterConfig().ClusterName()
 	}
 	documents, _ := documentsOf(c.Data()) // Parse has accepted them

@@ -12,11 +12,12 @@ import (
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/stdpatches"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
+
+	"github.com/talos-provision/provision/internal/config/canonical"
 )
 
 // Component is a part of Kubernetes whose image is in the machine config.
@@ -79,7 +80,7 @@ func (a Admin) Components(ctx context.Context, host string) (map[Component]Compo
 		if _, controlPlane := found[APIServer]; !controlPlane {
 			return nil // the proxy is the control planes' to start
 		}
-		cfg, err := parsedConfig(ctx, c, host)
+		cfg, _, err := parsedConfig(ctx, c, host)
 		if err != nil {
 			return err
 		}
@@ -153,18 +154,18 @@ func containerOf(pod map[string]any, component Component) (ComponentSpec, error)
 	return ComponentSpec{}, fmt.Errorf("it has no container named %s", component)
 }
 
-// parsedConfig returns the machine config of the node. It never leaves this package (I9).
-func parsedConfig(ctx context.Context, c *session, host string) (config.Provider, error) {
+// parsedConfig returns what machinery knows of the node's machine config, and the whole text. Neither leaves this package (I9).
+func parsedConfig(ctx context.Context, c *session, host string) (config.Provider, []byte, error) {
 	data, err := readConfig(ctx, c)
 	if err != nil {
-		return nil, callError(ctx, "reading the machine config", host, err)
+		return nil, nil, callError(ctx, "reading the machine config", host, err)
 	}
-	cfg, err := configloader.NewFromBytes(data)
+	cfg, err := canonical.LoadKnown(data)
 	if err != nil {
 		// The decoder's error quotes the config.
-		return nil, fmt.Errorf("reading the machine config of %s: this version of provision does not support all of its documents; upgrade provision", host)
+		return nil, nil, fmt.Errorf("reading the machine config of %s: this version of provision cannot read it", host)
 	}
-	return cfg, nil
+	return cfg, data, nil
 }
 
 // SetComponent makes the node run another image of a component. It patches the node's machine
@@ -173,11 +174,14 @@ func parsedConfig(ctx context.Context, c *session, host string) (config.Provider
 // The error can be an ErrConfigRefused (a *RefusedError), ErrApplyInProgress or ErrOutcomeUnknown.
 func (a Admin) SetComponent(ctx context.Context, host string, component Component, image string) error {
 	return a.changeWithin(ctx, applyTimeout, host, func(ctx context.Context, c *session) error {
-		cfg, err := parsedConfig(ctx, c, host)
+		cfg, running, err := parsedConfig(ctx, c, host)
 		if err != nil {
 			return err
 		}
 		data, err := withImage(cfg, component, image)
+		if err == nil {
+			data, _, err = canonical.KeepUnknown(running, data)
+		}
 		if err != nil {
 			// The patcher's error may quote the config.
 			return fmt.Errorf("setting %s in the machine config of %s: the patch does not apply", image, host)

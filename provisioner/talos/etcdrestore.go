@@ -9,10 +9,11 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/talos-provision/provision/internal/config/canonical"
 )
 
 // KubernetesCAs returns the certificates of the issuing and the accepted Kubernetes CAs in a node's machine config, as PEM.
@@ -22,7 +23,7 @@ func (a Admin) KubernetesCAs(ctx context.Context, host string) (certificates []b
 		if err != nil {
 			return callError(ctx, "reading the machine config", host, err)
 		}
-		config, err := configloader.NewFromBytes(data)
+		config, err := canonical.LoadKnown(data)
 		if err != nil || config.K8sAPIServerCAConfig() == nil { // the error may quote the config (I9)
 			return fmt.Errorf("the machine config of %s has no Kubernetes CA that this version can read", host)
 		}

@@ -2,13 +2,15 @@ package talos
 
 import (
 	"context"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
+	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/util/memo"
 )
 
@@ -48,13 +50,15 @@ func (r *Running) readLimits(ctx context.Context, c *session) error {
 	return nil
 }
 
-// parseLimits finds nothing in a config with documents of a newer Talos.
+// parseLimits leaves the quota unknown if etcd is configured by a document of a newer Talos.
 func parseLimits(data []byte) (limits configLimits) {
-	cfg, err := configloader.NewFromBytes(data)
+	cfg, err := canonical.LoadKnown(data)
 	if err != nil || cfg.Machine() == nil || cfg.Cluster() == nil {
 		return limits
 	}
-	limits.etcdQuota = etcdQuotaOf(cfg)
+	if !slices.ContainsFunc(canonical.ListUnknown(data), func(name string) bool { return strings.HasPrefix(name, "Etcd") }) {
+		limits.etcdQuota = etcdQuotaOf(cfg)
+	}
 	add := func(name string, ca *x509.PEMEncodedCertificateAndKey) {
 		if ca == nil {
 			return
