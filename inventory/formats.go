@@ -101,9 +101,9 @@ func enumerated(values ...string) format {
 }
 
 func versionsPattern() string {
-	minors := make([]string, 0, len(talosMinors))
-	for _, t := range talosMinors {
-		minors = append(minors, fmt.Sprint(t.minor))
+	var minors []string
+	for _, minor := range listTalosMinors() {
+		minors = append(minors, fmt.Sprint(minor))
 	}
 	return `^v1\.(` + strings.Join(minors, "|") + `)\.(0|[1-9][0-9]*)(-[0-9A-Za-z.-]+)?$`
 }

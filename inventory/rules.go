@@ -27,6 +27,7 @@ const (
 	RuleSchematic       Rule = "invalid-schematic"
 	RuleVersion         Rule = "invalid-version"
 	RuleUnsupported     Rule = "unsupported-version"
+	RuleUntested        Rule = "untested-version"
 	RulePlaceholder     Rule = "placeholder"
 	RuleSpaces          Rule = "surrounding-spaces"
 	RuleClearPassword   Rule = "clear-text-password"
@@ -172,6 +173,7 @@ var ruleInfos = []RuleInfo{
 	{RuleSchematic, Error, "A schematic ID is not 64 lower-case hex digits."},
 	{RuleVersion, Error, "A Talos version is not in the format v1.14.1."},
 	{RuleUnsupported, Error, "A Talos version is outside of the supported range."},
+	{RuleUntested, Warning, "A Talos or Kubernetes version is one minor version newer than those that provision knows."},
 	{RulePlaceholder, Error, "A serial, UUID or MAC is one that many machines share and that identifies nothing."},
 	{RuleSpaces, Warning, "A serial has spaces around it, which are ignored."},
 	{RuleClearPassword, Error, "A password is written in the inventory."},

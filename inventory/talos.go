@@ -3,17 +3,10 @@ package inventory
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/internal/util/release"
 )
-
-// talosMinor describes a minor version of Talos.
-type talosMinor struct {
-	minor    int        // the x of 1.x
-	required []argument // of the kernel command line
-}
 
 // argument is a kernel argument with its required value. Talos uses the first occurrence of the
 // key.
@@ -31,14 +24,20 @@ func (a argument) String() string {
 // machined stops without the other two (KSPP; pkg/kernel/kspp in Talos).
 var metalArgs = []argument{{"talos.platform", "metal"}, {"slab_nomerge", ""}, {"pti", "on"}}
 
-// talosMinors are the supported versions, oldest first.
-var talosMinors = []talosMinor{
-	{9, metalArgs}, {10, metalArgs}, {11, metalArgs}, {12, metalArgs}, {13, metalArgs}, {14, metalArgs},
+// listTalosMinors returns the x of each allowed version 1.x, oldest first. The last one is untested.
+func listTalosMinors() (minors []int) {
+	for _, t := range release.ListTalosMinors() {
+		minors = append(minors, t.Minor)
+	}
+
+	return append(minors, release.NewestTalos().Minor+1)
 }
 
 // supportedRange describes the versions for people.
 func supportedRange() string {
-	return fmt.Sprintf("v1.%d to v1.%d", talosMinors[0].minor, talosMinors[len(talosMinors)-1].minor)
+	minors, newest := listTalosMinors(), release.NewestTalos().Minor
+
+	return fmt.Sprintf("v1.%d to v1.%d, or the untested v1.%d", minors[0], newest, newest+1)
 }
 
 // parseTalosVersion only accepts the spelling of Talos' tags, because the version becomes a part of URLs and images.
@@ -47,31 +46,46 @@ func parseTalosVersion(version string) (_ release.Number, valid bool) {
 	return number, valid && strings.HasPrefix(version, "v") && number.Build == ""
 }
 
-func talosMinorOf(version string) (talosMinor, bool) {
+// judgeTalosVersion returns release.TooOld for a text that is no version.
+func judgeTalosVersion(version string) release.Support {
 	number, valid := parseTalosVersion(version)
-	i := slices.IndexFunc(talosMinors, func(t talosMinor) bool { return t.minor == number.Minor })
-	if !valid || number.Major != 1 || i < 0 {
-		return talosMinor{}, false
+	if !valid {
+		return release.TooOld
 	}
-	return talosMinors[i], true
+
+	return release.JudgeTalos(number.Major, number.Minor)
 }
 
 func checkTalosVersion(v string) *problem {
 	if _, valid := parseTalosVersion(v); !valid {
 		return wrong(RuleVersion, "use a value like v1.14.1", "%q is not a Talos version", v)
 	}
-	if _, supported := talosMinorOf(v); !supported {
-		return wrong(RuleUnsupported, "for a newer Talos, update provision: this version supports "+supportedRange(), "%q is not supported", v)
+
+	switch judgeTalosVersion(v) {
+	case release.TooOld:
+		return wrong(RuleUnsupported, "use "+supportedRange(), "%q is not supported", v)
+	case release.TooNew:
+		hint := "use " + supportedRange() + ", until a release of provision supports it; nodes that run it already stay manageable"
+
+		return wrong(RuleUnsupported, hint, "%q is more than one minor version newer than this version of provision knows", v)
+	case release.Untested:
+		hint := fmt.Sprintf("it is allowed: keep versionContract at v1.%d or older, and start the first upgrade to it by hand", release.NewestTalos().Minor)
+
+		return wrong(RuleUntested, hint, "%q is untested, because it is newer than this version of provision", v)
+	default:
+		return nil
 	}
-	return nil
 }
 
 var kubernetesPattern = regexp.MustCompile(`^v1\.(0|[1-9][0-9]*)\.(0|[1-9][0-9]*)$`)
 
-// checkKubernetesVersion checks the form only. The plan of an upgrade says whether the node's Talos runs it.
+// checkKubernetesVersion checks the form. The plan of an upgrade says whether the node's Talos runs it.
 func checkKubernetesVersion(v string) *problem {
 	if !kubernetesPattern.MatchString(v) {
 		return wrong(RuleVersion, "use a value like v1.36.3", "%q is not a Kubernetes version", v)
+	}
+	if number, _ := release.Parse(v); release.JudgeKubernetes(number.Major, number.Minor) == release.Untested {
+		return wrong(RuleUntested, "it is allowed: start the first upgrade to it by hand", "%q is untested, because it is newer than this version of provision", v)
 	}
 	return nil
 }
@@ -104,8 +118,9 @@ func argsGiven(n Node) Findings {
 // missingArgs says which arguments are missing for the node's version of Talos, and what to do. It
 // returns "" if there are none, if the node is not to be installed, or if it boots a signed image.
 func (n Node) missingArgs() (message, hint string) {
-	version, known := talosMinorOf(n.TalosVersion)
-	if !n.Install || !known || n.SecureBoot { // the signed image contains them
+	support := judgeTalosVersion(n.TalosVersion)
+	isAllowed := support == release.Known || support == release.Untested
+	if !n.Install || !isAllowed || n.SecureBoot { // the signed image contains them
 		return "", ""
 	}
 	given := make(map[string]string)
@@ -116,7 +131,7 @@ func (n Node) missingArgs() (message, hint string) {
 		}
 	}
 	var missing []string
-	for _, needed := range version.required {
+	for _, needed := range metalArgs {
 		if value, has := given[needed.key]; !has || value != needed.value {
 			missing = append(missing, needed.String())
 		}

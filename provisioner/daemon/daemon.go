@@ -61,7 +61,7 @@ func (s Settings) allows(r web.UpgradeRequest) bool {
 
 // starts reports whether the daemon begins a rollout of a comparison by itself.
 func (s Settings) starts(r web.Rollout) bool {
-	return s.allows(web.UpgradeRequest{Config: rollout.Of(r.Kind).Configures})
+	return !r.Untested && s.allows(web.UpgradeRequest{Config: rollout.Of(r.Kind).Configures})
 }
 
 // liveSettings has the Settings that are in use.

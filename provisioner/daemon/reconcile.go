@@ -141,7 +141,7 @@ func (rc *reconciler) compare(ctx context.Context, name string) error {
 			return nil
 		}
 	}
-	candidates = slices.DeleteFunc(candidates, func(c candidate) bool { return !settings.allows(c.request) })
+	candidates = slices.DeleteFunc(candidates, func(c candidate) bool { return !settings.allows(c.request) || cluster.Summary(c.plan).Untested })
 	if err := rc.suspender.adoptDeclined(g, name, candidates); err != nil {
 		return err
 	}

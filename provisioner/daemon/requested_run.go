@@ -49,6 +49,8 @@ func (rc *reconciler) continueUpgrade(l *leading, r *requestedUpgrade) error {
 	switch {
 	case r.Automatic && request.Downgrade && !rc.rollouts.isRevert(rc.inventory.newestGeneration(), plan): // the target has changed since the comparison
 		return rc.dropNeedless(request)
+	case r.Automatic && !request.Continue && cluster.Summary(plan).Untested: // the same
+		return rc.dropNeedless(request)
 	case r.waitsOutProblems() && rc.isBlocked(r, request, plan):
 		return blockedPlan{plan}
 	case r.Automatic && isNeedlessDefrag(request, plan):

@@ -18,6 +18,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -56,7 +57,7 @@ func (c Cluster) Generate() (Files, error) {
 	if err != nil {
 		return Files{}, err
 	}
-	contract, err := config.ParseContractFromVersion(fmt.Sprintf("v1.%d", row.talos))
+	contract, err := config.ParseContractFromVersion(fmt.Sprintf("v1.%d", row.Minor))
 	if err != nil {
 		return Files{}, fmt.Errorf("generate the configs of %s: %w", c.Name, err)
 	}
@@ -122,32 +123,32 @@ func (c Cluster) installerDocument(contract *config.VersionContract) string {
 }
 
 // check returns errors in the request before keys are made, and the version of Kubernetes.
-func (c Cluster) check() (kubernetes, string, error) {
+func (c Cluster) check() (release.TalosMinor, string, error) {
 	if !clusterName.MatchString(c.Name) {
-		return kubernetes{}, "", fmt.Errorf("%q is not a valid cluster name: use lower-case letters, digits and hyphens", c.Name)
+		return release.TalosMinor{}, "", fmt.Errorf("%q is not a valid cluster name: use lower-case letters, digits and hyphens", c.Name)
 	}
 	if err := checkEndpoint(c.Endpoint); err != nil {
-		return kubernetes{}, "", err
+		return release.TalosMinor{}, "", err
 	}
 	row, err := rowOf(c.TalosVersion)
 	if err != nil {
-		return kubernetes{}, "", err
+		return release.TalosMinor{}, "", err
 	}
 	kube := strings.TrimPrefix(c.KubernetesVersion, "v")
 	if kube == "" {
-		kube = row.recommended
+		kube = row.DefaultKubernetes
 	}
 	if _, ok := parseVersion(kube); !ok {
-		return kubernetes{}, "", fmt.Errorf("%q is not a Kubernetes version: use a value like 1.36.3", c.KubernetesVersion)
+		return release.TalosMinor{}, "", fmt.Errorf("%q is not a Kubernetes version: use a value like 1.36.3", c.KubernetesVersion)
 	}
 	if faults := versions.Check(versions.Node{Talos: c.TalosVersion, Images: versions.Images{talos.Kubelet: kube}}, versions.Cluster{}); faults != nil {
-		return kubernetes{}, "", fmt.Errorf("kubernetes %s is not compatible: %s", kube, faults[0].Reason)
+		return release.TalosMinor{}, "", fmt.Errorf("kubernetes %s is not compatible: %s", kube, faults[0].Reason)
 	}
 	if err := c.checkSubnets(); err != nil {
-		return kubernetes{}, "", err
+		return release.TalosMinor{}, "", err
 	}
 	if c.InstallDisk != "" && !strings.HasPrefix(c.InstallDisk, "/dev/") {
-		return kubernetes{}, "", fmt.Errorf("%q is not a disk: write its path, like /dev/sda or /dev/disk/by-id/…", c.InstallDisk)
+		return release.TalosMinor{}, "", fmt.Errorf("%q is not a disk: write its path, like /dev/sda or /dev/disk/by-id/…", c.InstallDisk)
 	}
 	return row, kube, nil
 }
@@ -216,5 +217,5 @@ func (c Cluster) secrets(contract *config.VersionContract) (bundle *secrets.Bund
 // ContractOf returns the version contract of a new cluster with a version of Talos.
 func ContractOf(talosVersion string) string {
 	v, _ := parseVersion(talosVersion) // Generate reports a wrong one
-	return fmt.Sprintf("v%d.%d", v[0], v[1])
+	return fmt.Sprintf("v%d.%d", v[0], min(v[1], newestKnown))
 }

@@ -8,7 +8,7 @@ import "github.com/talos-provision/provision/inventory"
 // Deprecated: Leave Cluster.KubernetesVersion empty, and Generate chooses it.
 func DefaultKubernetesVersion(talosVersion string) (string, error) {
 	row, err := rowOf(talosVersion)
-	return row.recommended, err
+	return row.DefaultKubernetes, err
 }
 
 // Check returns what is wrong with the cluster, without making keys.

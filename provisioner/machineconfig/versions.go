@@ -6,14 +6,24 @@ import (
 	"github.com/talos-provision/provision/internal/util/release"
 )
 
-// kubernetes has the version of Kubernetes for new clusters with a minor version of Talos. It is the default of a
-// release of that minor version.
-type kubernetes struct {
-	talos       int // the x of 1.x
-	recommended string
-}
+// newestKnown is the minor version of the Talos library in use.
+var newestKnown = release.NewestTalos().Minor
 
-var kubernetesOf = []kubernetes{{9, "1.32.3"}, {10, "1.33.4"}, {11, "1.34.1"}, {12, "1.35.8"}, {13, "1.36.3"}, {14, "1.37.0"}}
+// kindSince is the minor version of Talos that introduced a kind of document. Other kinds are
+// either older than the oldest supported version, or newer than the library.
+var kindSince = indexKinds()
+
+func indexKinds() map[string]int {
+	since := map[string]int{}
+
+	for _, t := range release.ListTalosMinors() {
+		for _, kind := range t.NewKinds {
+			since[kind] = t.Minor
+		}
+	}
+
+	return since
+}
 
 // version is major, minor and patch.
 type version [3]int
@@ -32,16 +42,14 @@ func (v version) less(other version) bool {
 	return false
 }
 
-// rowOf returns the row for a version of Talos such as v1.14.1.
-func rowOf(talosVersion string) (kubernetes, error) {
-	v, ok := parseVersion(talosVersion)
-	if ok && v[0] == 1 {
-		for _, row := range kubernetesOf {
-			if row.talos == v[1] {
-				return row, nil
-			}
-		}
+// rowOf returns the row for a version of Talos such as v1.14.1. An untested one gets the newest row, whose configs it accepts.
+func rowOf(talosVersion string) (release.TalosMinor, error) {
+	v, _ := parseVersion(talosVersion)
+	if support := release.JudgeTalos(v[0], v[1]); support == release.Known || support == release.Untested {
+		return release.FindTalos(v[1]), nil
 	}
-	first, last := kubernetesOf[0], kubernetesOf[len(kubernetesOf)-1]
-	return kubernetes{}, fmt.Errorf("talos version %q is not supported: use one from v1.%d to v1.%d, like v1.14.1", talosVersion, first.talos, last.talos)
+
+	oldest := release.ListTalosMinors()[0].Minor
+
+	return release.TalosMinor{}, fmt.Errorf("talos version %q is not supported: use one from v1.%d to v1.%d, like v1.14.1", talosVersion, oldest, newestKnown+1)
 }

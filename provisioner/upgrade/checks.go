@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/util/release"
 )
 
 // nodeCheck finds reasons not to change a node. It also fills in the plan of the node, so a check can use what earlier
@@ -56,7 +57,7 @@ func checkPath(p planner, m Machine, n *PlanNode) []Finding {
 	case errors.Is(err, ErrDowngrade) && p.Downgrade:
 		stops = []Version{p.Target} // checkCompatibility knows how far back the installer goes
 	case errors.Is(err, ErrDowngrade):
-		return []Finding{Find(CodeDowngrade, m.Name, "it runs %s, which is newer than %s", running, p.Target)}
+		return []Finding{p.describeNewerNode(m, running)}
 	case errors.As(err, &unknown):
 		return []Finding{Find(CodePathUnknown, m.Name, "%s to %s: %v", running, p.Target, err)}
 	case stops == nil && m.recovers:
@@ -79,7 +80,8 @@ func checkPath(p planner, m Machine, n *PlanNode) []Finding {
 func checkCompatibility(_ planner, m Machine, n *PlanNode) []Finding {
 	from := n.Version
 	for _, stop := range n.Stops {
-		if err := Replaces(stop, from); err != nil {
+		isLeftToInstaller := stop.judgeTalos() == release.Untested && from.judgeTalos() <= release.Untested
+		if err := Replaces(stop, from); err != nil && !isLeftToInstaller {
 			return []Finding{Find(CodeIncompatible, m.Name, "%s to %s: %v", from, stop, err)}
 		}
 		from = stop

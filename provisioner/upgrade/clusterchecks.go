@@ -19,6 +19,7 @@ func (p planner) clusterFindings(plan Plan) []Finding {
 		found = append(found, Find(CodeKubernetesAPI, "", "the Kubernetes API does not respond: %v", p.KubernetesErr))
 	}
 	found = append(found, leftCordonedFindings(plan)...)
+	found = append(found, p.untestedFindings(plan)...)
 	found = append(append(found, p.releaseFindings(plan)...), p.accessFindings(plan)...)
 	return append(append(found, p.canaryFindings(plan)...), p.strangerFindings()...)
 }

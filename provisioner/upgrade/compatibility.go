@@ -6,10 +6,10 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
-	"github.com/siderolabs/talos/pkg/machinery/gendata"
 
 	"github.com/talos-provision/provision/internal/config/versions"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -50,9 +50,8 @@ var pathAdvice = []Code{
 	CodePath, CodePatchFirst, CodeReleasesBuiltIn, CodeReleasesKept, CodeKubernetes, CodeKubernetesUnsure, CodeKubernetesPath, CodeEtcdImage, CodeEtcdDowngrade,
 }
 
-// explainUnknownTalos replaces the findings that follow from a Talos version newer than the library with their cause.
+// explainUnknownTalos replaces the findings that follow from a Talos version that is too new with their cause.
 func (p *Plan) explainUnknownTalos() {
-	known, _ := ParseVersion(gendata.VersionTag) // the library's own version
 	incompatible := func(f Finding) bool { return slices.Contains(incompatibilities, f.Code) }
 	misleads := func(f Finding) bool { return incompatible(f) || slices.Contains(pathAdvice, f.Code) }
 	for i := range p.Nodes {
@@ -64,10 +63,10 @@ func (p *Plan) explainUnknownTalos() {
 		if at := slices.IndexFunc(p.survey.Machines, func(m Machine) bool { return m.Name == n.Node }); at >= 0 && p.Software.kind().Version != kinds.TalosVersion {
 			v, _ = p.survey.Machines[at].version()
 		}
-		if (Version{Major: v.Major, Minor: v.Minor}).Compare(Version{Major: known.Major, Minor: known.Minor}) <= 0 {
+		if v.judgeTalos() != release.TooNew {
 			continue
 		}
-		cause := Find(CodeTalosTooNew, n.Node, "Talos %s is too new: this version of provision supports Talos up to %d.%d", v, known.Major, known.Minor)
+		cause := Find(CodeTalosTooNew, n.Node, "Talos %s is too new: this version of provision allows Talos up to 1.%d", v, release.NewestTalos().Minor+1)
 		n.Findings, p.Findings = append(slices.DeleteFunc(n.Findings, misleads), cause), slices.DeleteFunc(p.Findings, misleads)
 	}
 }

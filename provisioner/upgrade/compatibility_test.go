@@ -19,13 +19,15 @@ func TestATalosVersionNewerThanTheBuildIsTheOnlyReason(t *testing.T) {
 		runs, target string
 		runner       func(*world, upgrade.Options) (*upgrade.Runner, error)
 	}{
-		{newer(0), newer(1), talosRunner},
-		{newer(0), newer(1) + "-alpha.0", talosRunner},
-		{newer(-1), newer(1), talosRunner},
+		{newer(0), newer(2), talosRunner},
+		{newer(0), newer(2) + "-alpha.0", talosRunner},
+		{newer(-1), newer(2), talosRunner},
+		{newer(1), newer(0), talosRunner},
+		{newer(3), newer(1), talosRunner},
 		{newer(0), newer(3), talosRunner},
 		{newer(1), newer(2), talosRunner},
 		{newer(0), "v9.0.0", talosRunner},
-		{newer(1), newer(1), kubernetesRunner},
+		{newer(2), newer(2), kubernetesRunner},
 	} {
 		for _, stops := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {

@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -26,7 +25,7 @@ func ParseShare(text string) (Share, error) {
 // KnownReleases returns the newest patch of each minor version of Talos that this program knows.
 //
 // Deprecated: Leave Options.Releases empty to use them.
-func KnownReleases() []Version { return slices.Clone(knownReleases) }
+func KnownReleases() []Version { return listKnownReleases() }
 
 // These codes hold a node whose Member.Image does not fit. No command sets that field, so Codes leaves them out.
 //

@@ -19,6 +19,8 @@ import (
 type Drift struct {
 	// Keys describe the differences for people.
 	Keys []string
+	// NotCompared names the documents and keys of a newer Talos, which the node keeps.
+	NotCompared []string
 	// Live is true if some of them need no reboot, and Reboot if some do.
 	Live, Reboot bool
 	// RestartsAPI is true if they replace the pod of the API server.
@@ -76,7 +78,7 @@ type configChange struct {
 	proven *survivors
 }
 
-var configChecks = []nodeCheck{checkPresence, checkDrift, checkNewImages, noteUnbooted, checkKubernetesNode, checkConvergence, checkEndpoint, checkRepair}
+var configChecks = []nodeCheck{checkPresence, checkDrift, checkNotCompared, checkNewImages, noteUnbooted, checkKubernetesNode, checkConvergence, checkEndpoint, checkRepair}
 
 // checkDrift gives a node that needs a reboot one stop, at the version that it runs.
 func checkDrift(p planner, m Machine, n *PlanNode) []Finding {

@@ -69,7 +69,11 @@ func (r *Runner) rebootTasks(plan Plan, complete func(PlanNode, *Record)) []Task
 		record.Values = strings.Join(values, " ")
 		complete(p, &record)
 		r.asRepair(p.machine, &record)
-		tasks = append(tasks, Task{Record: record, Group: r.GroupOf(p.machine, r.o.stage(p.next()).String()), Chassis: p.machine.Chassis})
+		task := Task{Record: record, Chassis: p.machine.Chassis}
+		if !slices.Contains(plan.canaries, name) {
+			task.Group = r.GroupOf(p.machine, r.o.stage(p.next()).String())
+		}
+		tasks = append(tasks, task)
 	}
 	return tasks
 }

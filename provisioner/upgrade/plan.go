@@ -109,9 +109,10 @@ type Plan struct {
 	// Findings concern the cluster. Each node has its own.
 	Findings []Finding `json:"findings"`
 
-	batches [][]string // on the way to the first stop
-	survey  Survey
-	tasks   []Task
+	canaries []string
+	batches  [][]string // on the way to the first stop
+	survey   Survey
+	tasks    []Task
 }
 
 // All returns the findings of the cluster and of each node.
@@ -202,7 +203,7 @@ func MakePlan(o Options, s Survey) Plan {
 
 func (p planner) plan() Plan {
 	if p.builtIn = len(p.Releases) == 0; p.builtIn {
-		p.Releases = knownReleases
+		p.Releases = listKnownReleases()
 	}
 	plan := Plan{Cluster: p.Cluster, Software: p.Software, Target: p.Target, Nodes: make([]PlanNode, 0, len(p.Machines)), Findings: []Finding{}, survey: p.Survey}
 	for _, m := range p.Machines {
@@ -279,6 +280,7 @@ const minutesPerReboot = 5
 // one, so the order is that on the way to the first stop.
 func (p planner) schedule(plan *Plan) {
 	inWaves := plan.inWaves()
+	plan.canaries = p.chooseCanaries(*plan)
 	byStop := map[Version][]Turn{}
 	for _, n := range plan.with(ActionUpgrade) {
 		stops := n.Stops
@@ -297,7 +299,7 @@ func (p planner) schedule(plan *Plan) {
 		}
 	}
 	for i, stop := range slices.SortedFunc(maps.Keys(byStop), Version.Compare) {
-		batches := order(byStop[stop], p.leadingRole(byStop[stop], plan.leadingNodes(p.Canary)), p.batchSize(*plan))
+		batches := order(byStop[stop], p.leadingRole(byStop[stop], plan.leadingNodes(plan.canaries)), p.batchSize(*plan))
 		if i == 0 {
 			plan.SetBatches(putRepairsFirst(batches, plan.repaired()))
 		}

@@ -317,6 +317,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 		upgrade.CodeNotVerified: true, upgrade.CodeTwoCommits: true, upgrade.CodeEtcdFull: true,
 		// In resume_test.go, compatibility_test.go and the tests of the command.
 		upgrade.CodeStillExcluded: true, upgrade.CodeNeedsUncordon: true, upgrade.CodeTalosTooNew: true,
+		// In untested_test.go and the tests of the command.
+		upgrade.CodeUntested: true, upgrade.CodeNotChecked: true, upgrade.CodeNotCompared: true,
 		// Of what users add, in usercheck_test.go and hook_test.go.
 		upgrade.CodeCheckPassed: true, upgrade.CodeCheckFailed: true, upgrade.CodeHookFailed: true,
 		// Of an upgrade of Kubernetes, in package components.

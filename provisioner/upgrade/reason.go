@@ -68,7 +68,10 @@ const (
 	CodeReleasesKept      Code = "releases-kept"              // the Image Factory could not be queried, so the intermediate versions come from the last list that it returned; the message says how old the list is
 	CodeDowngrade         Code = "downgrade"                  // the node runs a newer version than the target
 	CodeIncompatible      Code = "talos-incompatible"         // the installer of the target or an intermediate version refuses to replace the version before it
-	CodeTalosTooNew       Code = "talos-too-new"              // the target, or in a Kubernetes upgrade the Talos version of a node, is a newer minor version than this version of provision supports
+	CodeTalosTooNew       Code = "talos-too-new"              // a node runs a Talos that is newer than the target and than this version of provision; or the target, or in a Kubernetes upgrade the Talos of a node, is two minor versions newer than those that provision knows
+	CodeUntested          Code = "version-untested"           // the target is one minor version newer than those that provision knows, and no control plane runs it yet; no daemon starts this upgrade
+	CodeNotChecked        Code = "not-checked"                // the message lists the checks that cannot be made for an untested version
+	CodeNotCompared       Code = "not-compared"               // the machine config of the node has a document, key or value of a newer Talos; this only blocks a change of secrets
 	CodeKubernetes        Code = "kubernetes-unsupported"     // the target or an intermediate version does not support the current Kubernetes version
 	CodeKubernetesAPI     Code = "kubernetes-unreachable"     // the Kubernetes API does not respond, or no control plane returned a kubeconfig
 	CodeKubernetesUnsure  Code = "kubernetes-version-unknown" // the Kubernetes version is unknown, for example with `--no-drain`
@@ -205,7 +208,10 @@ var reasons = map[Code]reason{
 	CodeReleasesKept:      {ScopeNote, advice.Text("there may be newer patches; to use them, let this host reach the Image Factory (assets.factory)")},
 	CodeDowngrade:         {ScopeRun, advice.Text("choose a version that is not older than that of any node, or downgrade the nodes with --downgrade")},
 	CodeIncompatible:      {ScopeRun, advice.Text("upgrade to an intermediate version first")},
-	CodeTalosTooNew:       {ScopeRun, advice.Text("update provision, and restart the daemon if one is running")},
+	CodeTalosTooNew:       {ScopeRun, advice.Text("update provision when a release supports that version, and restart the daemon; until then, only upgrades are refused")},
+	CodeUntested:          {ScopeNote, advice.Text("read the release notes of that version before you confirm")},
+	CodeNotChecked:        {ScopeNote, advice.Text("the nodes make these checks themselves, and the rollout stops at the first node that fails")},
+	CodeNotCompared:       {ScopeNote, advice.Text("the node keeps it; change it with `talosctl edit machineconfig`")},
 	CodeKubernetes:        {ScopeRun, advice.Text("first upgrade Kubernetes with --kubernetes to a version that the target supports, or choose another target")},
 	CodeKubernetesAPI:     {ScopeRun, advice.Text("pass a --kubeconfig that reaches the Kubernetes API, or use --no-drain to proceed without evicting pods")},
 	CodeKubernetesUnsure:  {ScopeRun, advice.Text("specify the version with --running-kubernetes")},

@@ -1,15 +1,19 @@
 package upgrade
 
-import "time"
+import (
+	"time"
 
-// knownReleases are the newest patches of each minor version of Talos on the day knownSince. Update both before a
-// release of this program. The Image Factory lists the versions under /versions.
-var knownReleases = []Version{
-	{Major: 1, Minor: 9, Patch: 6}, {Major: 1, Minor: 10, Patch: 9}, {Major: 1, Minor: 11, Patch: 6},
-	{Major: 1, Minor: 12, Patch: 12}, {Major: 1, Minor: 13, Patch: 12}, {Major: 1, Minor: 14, Patch: 5},
+	"github.com/talos-provision/provision/internal/util/release"
+)
+
+// listKnownReleases returns the newest patch of each minor version of Talos when this program was built.
+func listKnownReleases() (all []Version) {
+	for _, t := range release.ListTalosMinors() {
+		all = append(all, Version{Major: 1, Minor: t.Minor, Patch: t.LatestPatch})
+	}
+
+	return all
 }
-
-const knownSince = "2026-12-21"
 
 // releaseFindings says how old the list of releases is, if the Image Factory could not be asked.
 func (p planner) releaseFindings(plan Plan) []Finding {
@@ -18,7 +22,7 @@ func (p planner) releaseFindings(plan Plan) []Finding {
 	}
 	switch {
 	case p.builtIn:
-		return []Finding{Find(CodeReleasesBuiltIn, "", "the Image Factory could not be queried: the intermediate versions are the latest patches that were known on %s, when provision was built", knownSince)}
+		return []Finding{Find(CodeReleasesBuiltIn, "", "the Image Factory could not be queried: the intermediate versions are the latest patches that were known on %s, when provision was built", release.PatchesDate)}
 	case !p.ReleasesKept.IsZero():
 		return []Finding{Find(CodeReleasesKept, "", "the Image Factory could not be queried: the intermediate versions are the latest patches in the list that it returned on %s", p.ReleasesKept.UTC().Format(time.DateOnly))}
 	}

@@ -105,6 +105,8 @@ type Rollout struct {
 	EstimatedMinutes int `json:"estimatedMinutes,omitempty"`
 	// Automatic means that the daemon's settings let it begin this rollout by itself.
 	Automatic bool `json:"automatic,omitempty"`
+	// Untested means that this is the first upgrade to a version that is newer than this program. No daemon begins it.
+	Untested bool `json:"untested,omitempty"`
 	// Snapshot is the folder that gets a snapshot of etcd.
 	Snapshot string `json:"snapshot,omitempty"`
 	// Opens is when the next maintenance window opens, if none is open.

@@ -296,6 +296,8 @@ func (f Facts) describeObstacle(r web.Rollout, o web.Obstacle) web.Blocker {
 	case upgrade.CodeDowngrade:
 		b.Step = f.startRollout(r).Noting("only an operator may downgrade these nodes")
 		b.Instead = []advice.Step{advice.ByHand("commit the version that they run").If("to keep it")}
+	case upgrade.CodeTalosTooNew:
+		b.Step = advice.ByHand(o.Hint)
 	case upgrade.CodeStorageDegraded:
 		b.Step = f.startRollout(r).After("wait until the storage has recovered, or repair it")
 		b.Instead = []advice.Step{f.startRollout(r).Via("--" + string(approval.DegradedStorage)).If("to accept that a node may take the last copy down")}
@@ -365,6 +367,9 @@ func manualRollouts(f Facts) (found []web.Blocker) {
 			continue
 		}
 		b.Summary = wording.FoldNames(b.Nodes) + ": the " + title(web.UpgradeInfo{Software: r.Kind, Target: r.Target}) + " has not been started"
+		if r.Untested {
+			b.Evidence = []string{"That version is untested with this version of provision, so no daemon starts the first upgrade to it."}
+		}
 		found = append(found, b)
 	}
 	return found

@@ -2,24 +2,9 @@ package versions
 
 import (
 	"fmt"
-	"slices"
+
+	"github.com/talos-provision/provision/internal/util/release"
 )
-
-// etcdSupport has minor versions of etcd 3 for the versions of Talos 1 up to a minor.
-type etcdSupport struct {
-	upTo int
-	// bundled is DefaultEtcdVersion. oldest and newest know the flags that Talos passes in
-	// internal/app/machined/pkg/system/services/etcd.go: experimental ones up to 1.13, which etcd 3.7 has removed, and
-	// feature gates since 1.14, which 3.5 does not have.
-	bundled, oldest, newest int
-}
-
-var etcdSupports = []etcdSupport{
-	{upTo: 10, bundled: 5, newest: 6},
-	{upTo: 13, bundled: 6, newest: 6},
-	{upTo: 14, bundled: 7, oldest: 6, newest: anyMinor},
-	{upTo: anyMinor, bundled: anyMinor, oldest: 6, newest: anyMinor}, // not known yet
-}
 
 const anyMinor = 1 << 30
 
@@ -29,12 +14,18 @@ func Minor(image string) (int, bool) {
 	return int(min(v.Minor, anyMinor)), ok //nolint:gosec // it is bounded
 }
 
-func etcdSupportOf(talosVersion string) etcdSupport {
+// etcdSupportOf assumes that a Talos newer than the known ones starts no older etcd than they do.
+func etcdSupportOf(talosVersion string) release.Etcd {
 	minor, known := Minor(talosVersion)
-	if !known {
-		return etcdSupport{bundled: anyMinor, newest: anyMinor}
+
+	switch {
+	case !known:
+		return release.Etcd{}
+	case release.JudgeTalos(1, minor) > release.Known:
+		return release.Etcd{Oldest: release.NewestTalos().Etcd.Oldest}
 	}
-	return etcdSupports[slices.IndexFunc(etcdSupports, func(s etcdSupport) bool { return minor <= s.upTo })]
+
+	return release.FindTalos(minor).Etcd
 }
 
 // EtcdMinor returns the minor version of the etcd that a Talos starts with cluster.etcd.image, or false if it is unknown.
@@ -44,8 +35,8 @@ func EtcdMinor(talosVersion, image string) (int, bool) {
 		minor, known := Minor(image)
 		return minor, known && v.Major == 3
 	}
-	bundled := etcdSupportOf(talosVersion).bundled
-	return bundled, bundled != anyMinor
+	bundled := etcdSupportOf(talosVersion).Bundled
+	return bundled, bundled != 0
 }
 
 // checkEtcd finds an etcd that would not start. One that is older than its data panics (etcd: MustDetectDowngrade), and
@@ -60,10 +51,10 @@ func checkEtcd(n Node, c Cluster) (faults Faults) {
 		faults = append(faults, Fault{rule, Etcd, fmt.Sprintf("3.%d", minor), fmt.Sprintf(format, args...)})
 	}
 	switch s := etcdSupportOf(n.Talos); {
-	case minor < s.oldest:
-		add(EtcdFlags, "Talos %s only starts etcd 3.%d and newer", n.Talos, s.oldest)
-	case minor > s.newest:
-		add(EtcdFlags, "Talos %s only starts etcd 3.%d and older", n.Talos, s.newest)
+	case minor < s.Oldest:
+		add(EtcdFlags, "Talos %s only starts etcd 3.%d and newer", n.Talos, s.Oldest)
+	case s.Newest != 0 && minor > s.Newest:
+		add(EtcdFlags, "Talos %s only starts etcd 3.%d and older", n.Talos, s.Newest)
 	}
 	if minor < c.EtcdStorage {
 		add(EtcdDowngrade, "it cannot open data of the storage version 3.%d", c.EtcdStorage)

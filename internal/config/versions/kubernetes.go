@@ -9,6 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -44,6 +45,9 @@ func (c candidate) checkTalos() (Rule, string) {
 	if supports(host, c.version) {
 		return 0, ""
 	}
+	if own, _ := release.Parse(c.node.Talos); release.JudgeTalos(own.Major, own.Minor) == release.Untested {
+		return c.checkUntestedTalos()
+	}
 	const lastMinor = 99
 	var minors []uint64 // the library does not export its table
 	for minor := range uint64(lastMinor) {
@@ -60,6 +64,22 @@ func (c candidate) checkTalos() (Rule, string) {
 		age = "new"
 	}
 	return Unsupported, fmt.Sprintf("Talos %s supports Kubernetes 1.%d to 1.%d, so it is too %s", minorOf(own), minors[0], slices.Max(minors), age)
+}
+
+// checkUntestedTalos only refuses what is certain: no Talos has taken up a Kubernetes that the one before had dropped.
+func (c candidate) checkUntestedTalos() (Rule, string) {
+	own, _ := release.Parse(c.version.String())
+
+	switch release.JudgeKubernetes(own.Major, own.Minor) {
+	case release.Untested:
+		return 0, ""
+	case release.TooNew:
+		return Unsupported, fmt.Sprintf("this version of provision allows Kubernetes up to 1.%d, so it is too new", release.NewestKubernetes()+1)
+	default:
+		c.node.Talos = fmt.Sprintf("v1.%d.0", release.NewestTalos().Minor)
+
+		return c.checkTalos()
+	}
 }
 
 func supports(host *compatibility.TalosVersion, v semver.Version) bool {

@@ -1,4 +1,4 @@
-// Package release reads the version numbers of Talos and Kubernetes.
+// Package release reads the version numbers of Talos and Kubernetes, and has the table of the versions that are known.
 package release
 
 import (

@@ -90,6 +90,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	admin, found, digest, err := c.compare(ctx, name, host)
 	d := upgrade.Drift{Keys: machineconfig.Describe(found.Keys), Live: found.Live.Data() != nil, Reboot: found.NeedsReboot(), Digest: digest, NewHost: found.NewHost}
 	d.RestartsAPI, d.Quick, d.RaisesEtcdQuota, d.Observers = found.RestartsAPI, found.Quick, found.RaisesEtcdQuota, found.Observers
+	d.NotCompared = found.NotCompared
 	if d.NewHoldings, d.BesidesSecrets = found.Holdings, found.BesidesSecrets; err == nil {
 		d.Holdings = found.Active.Holdings
 	}

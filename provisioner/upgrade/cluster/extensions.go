@@ -12,12 +12,13 @@ import (
 )
 
 // renamedExtensions has the names that the Image Factory accepts without listing them, each with the listed one
-// (siderolabs/image-factory, internal/profile/profile.go).
+// (siderolabs/image-factory, internal/profile/profile.go, and the release notes of siderolabs/extensions v1.15.0).
 var renamedExtensions = map[string]string{
 	"siderolabs/amdgpu-firmware":                "siderolabs/amdgpu",
 	"siderolabs/gasket":                         "siderolabs/gasket-driver",
 	"siderolabs/i915-ucode":                     "siderolabs/i915",
 	"siderolabs/nonfree-kmod-nvidia":            "siderolabs/nonfree-kmod-nvidia-lts",
+	"siderolabs/nonfree-kmod-nvidia-lts":        "siderolabs/nvidia-open-gpu-kernel-modules-lts",
 	"siderolabs/nvidia-container-toolkit":       "siderolabs/nvidia-container-toolkit-lts",
 	"siderolabs/nvidia-fabricmanager":           "siderolabs/nvidia-fabric-manager-lts",
 	"siderolabs/nvidia-open-gpu-kernel-modules": "siderolabs/nvidia-open-gpu-kernel-modules-lts",
@@ -57,13 +58,32 @@ func (u *Upgrade) checkExtensions(ctx context.Context, o upgrade.Options, plan u
 }
 
 func checkExtension(name string, version upgrade.Version, offered []string) []upgrade.Finding {
-	if len(offered) == 0 || slices.Contains(offered, name) || slices.Contains(offered, renamedExtensions[name]) {
+	if len(offered) == 0 || slices.Contains(offered, name) {
 		return nil
+	}
+	for renamed := renamedExtensions[name]; renamed != ""; renamed = renamedExtensions[renamed] {
+		if slices.Contains(offered, renamed) {
+			return describeReplacement(name, renamed, version)
+		}
 	}
 	f := upgrade.Find(upgrade.CodeExtensionUnknown, "", "the Image Factory has no extension %s for Talos %s", name, version)
 	if similar := inventory.Nearest(name, offered); similar != "" {
 		f.Hint = "if you mean " + similar + ", correct the schematic"
 	}
+	return []upgrade.Finding{f}
+}
+
+// describeReplacement warns if the factory changes the driver, and not only its name.
+func describeReplacement(name, replacement string, version upgrade.Version) []upgrade.Finding {
+	const proprietary = "nonfree"
+	if !strings.Contains(name, proprietary) || strings.Contains(replacement, proprietary) {
+		return nil
+	}
+
+	f := upgrade.Find(upgrade.CodeExtensionUnknown, "", "for Talos %s, the Image Factory replaces %s with %s", version, name, replacement)
+	f.Blocks = upgrade.ScopeNote
+	f.Hint = "check that the open kernel modules support your GPUs, which needs Turing or newer"
+
 	return []upgrade.Finding{f}
 }
 

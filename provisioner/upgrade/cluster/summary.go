@@ -33,10 +33,12 @@ func Summary(plan upgrade.Plan) web.Rollout {
 			r.Nodes = append(r.Nodes, summarizeNode(plan, n))
 		}
 	}
+	noted := []upgrade.Code{upgrade.CodeManifest, upgrade.CodeManifestsSkipped, upgrade.CodeInstallUnapplied, upgrade.CodeUntested, upgrade.CodeNotChecked}
 	for _, f := range plan.Findings {
-		if slices.Contains([]upgrade.Code{upgrade.CodeManifest, upgrade.CodeManifestsSkipped, upgrade.CodeInstallUnapplied}, f.Code) {
+		if slices.Contains(noted, f.Code) {
 			r.Notes = append(r.Notes, f.Text)
 		}
+		r.Untested = r.Untested || f.Code == upgrade.CodeUntested
 	}
 	return r
 }

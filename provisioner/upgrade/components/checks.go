@@ -1,10 +1,12 @@
 package components
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -25,7 +27,33 @@ func (r *Runner) clusterFindings(s survey, stops []upgrade.Version) []upgrade.Fi
 	for _, k := range s.Strangers {
 		found = append(found, r.kubeletFindings(k.Name, &k, r.o.Target)...)
 	}
-	return found
+	return append(found, r.untestedFindings(s)...)
+}
+
+// untestedFindings is for a Kubernetes or a Talos that is one minor version newer than this program.
+func (r *Runner) untestedFindings(s survey) (found []upgrade.Finding) {
+	target := r.o.Target
+	name := fmt.Sprintf("Kubernetes %d.%d", target.Major, target.Minor)
+
+	from, known := s.oldest(talos.APIServer)
+	if known && from.Minor >= target.Minor {
+		return nil
+	}
+
+	if release.JudgeKubernetes(target.Major, target.Minor) == release.Untested {
+		return []upgrade.Finding{
+			upgrade.Find(upgrade.CodeUntested, "", "%s is untested with this version of provision, so no daemon starts the first upgrade to it", name),
+			upgrade.Find(upgrade.CodeNotChecked, "", "it is not checked whether Talos supports %s, and whether that has removed a flag or a feature gate in use", name),
+		}
+	}
+
+	for _, m := range s.machines {
+		if runs, _ := release.Parse(m.Running.Version); release.JudgeTalos(runs.Major, runs.Minor) == release.Untested {
+			return []upgrade.Finding{upgrade.Find(upgrade.CodeNotChecked, "", "it is not checked whether Talos %d.%d supports %s", runs.Major, runs.Minor, name)}
+		}
+	}
+
+	return nil
 }
 
 // describeLeftOut says why a control plane does not take part.

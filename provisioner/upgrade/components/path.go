@@ -3,15 +3,20 @@ package components
 import (
 	"slices"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// knownReleases are the newest patches of each minor version of Kubernetes on 2026-12-23. A run over several minor
-// versions stops at them. Update the list before a release of this program.
-var knownReleases = []upgrade.Version{
-	{Major: 1, Minor: 30, Patch: 14}, {Major: 1, Minor: 31, Patch: 14}, {Major: 1, Minor: 32, Patch: 13}, {Major: 1, Minor: 33, Patch: 13},
-	{Major: 1, Minor: 34, Patch: 13}, {Major: 1, Minor: 35, Patch: 12}, {Major: 1, Minor: 36, Patch: 8}, {Major: 1, Minor: 37, Patch: 4},
+// knownReleases are the newest patches of each minor version of Kubernetes. A run over several minor versions stops at them.
+var knownReleases = listKnownReleases()
+
+func listKnownReleases() (all []upgrade.Version) {
+	for _, n := range release.ListKubernetesPatches() {
+		all = append(all, upgrade.Version{Major: n.Major, Minor: n.Minor, Patch: n.Patch})
+	}
+
+	return all
 }
 
 // path returns the stops between two versions. API servers may only be upgraded from one minor version to the next
