@@ -23,10 +23,11 @@ func TestAnAdoptedClusterIsConfiguredUpgradedRebootedAndShrunk(t *testing.T) {
 
 func changeSysctl(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
+	boots := c.Nodes[0].Boots()
 	l.WriteFile("configs/prod/all/50-sysctl.yaml", sysctlPatch)
 	enter(l, "sudo provision config apply --cluster prod && provision config diff --cluster prod")
 	for _, n := range c.Nodes {
-		if !hasSysctl(c, n) || n.Boots() != 1 {
+		if !hasSysctl(c, n) || n.Boots() != boots {
 			t.Errorf("%s must have the sysctl without a reboot, and has booted %d times", n.Name, n.Boots())
 		}
 	}

@@ -13,7 +13,7 @@
 #   images/      a file tree for each image that needs more of this Debian than base/
 #
 # Without an argument, it builds only the product's default version of Talos. The argument "cluster" adds
-# the minor version before that, and a database:
+# the minor version before that, a stand-in for the one after it, and a database:
 #
 #   cloudnative-pg/  the operator, and the manifest of its release
 #   postgresql/      a file tree with PostgreSQL of conda-forge, for its image
@@ -35,6 +35,7 @@ KUBERNETES=(1.33.4 1.34.3)
 TALOS=v1.14.1
 PREVIOUS_TALOS=v1.13.9
 BROKEN_TALOS=v1.13.11
+NEXT_TALOS=v1.15.0
 POSTGRESQL=18.6
 # Talos 1.13 and 1.14 are written for this kernel series, and for a newer udev and xfsprogs than Debian 12 has.
 KERNEL=6.18
@@ -71,6 +72,22 @@ compile() {
 talos() {
 	compile "$1" "$3" "-X github.com/siderolabs/talos/pkg/machinery/gendata.VersionTag=$2" \
 		github.com/siderolabs/talos/{internal/app/machined,internal/app/init,cmd/installer}
+}
+
+# next_talos MODULE TAG FOLDER links machined under the tag of the next minor version. Talos refuses every config unless its table
+# of Kubernetes versions has a row for its own tag. The linker cannot set a number, so that of the last row is raised in the file.
+next_talos() {
+	local machinery=github.com/siderolabs/talos/pkg/machinery minor=${2#v1.} address offset
+	minor=${minor%%.*}
+	compile "$1" "$3" "-s=false -X $machinery/gendata.VersionTag=$2" github.com/siderolabs/talos/internal/app/machined
+
+	address=$(go tool nm "$3/machined" | awk -v name="$machinery/compatibility/talos1$((minor - 1)).MajorMinor" '$3 == name { print $1 }')
+	offset=$((0x$address - 0x400000 + 8)) # the file is mapped at 0x400000, and the minor version is the second of two uint64
+	if [ "$(od -An -tu8 -j $offset -N 8 "$3/machined")" -ne $((minor - 1)) ]; then
+		say "the table of Talos versions is not at its place in $3/machined"
+		exit 1
+	fi
+	printf '%b' "\\x$(printf %02x "$minor")" | dd of="$3/machined" bs=1 seek=$offset conv=notrunc status=none
 }
 
 # etcd MODULE FOLDER
@@ -233,6 +250,7 @@ if [ "${1:-}" = cluster ] || [ "${1:-}" = vm ]; then
 	ensure_built "talos/$PREVIOUS_TALOS" talos talos-1.13 $PREVIOUS_TALOS
 fi
 if [ "${1:-}" = cluster ]; then
+	ensure_built "talos/$NEXT_TALOS" next_talos talos-1.14 $NEXT_TALOS
 	ensure_built cloudnative-pg cloudnative_pg cloudnative-pg
 	ensure postgresql $POSTGRESQL postgresql $POSTGRESQL
 fi

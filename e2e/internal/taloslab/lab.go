@@ -57,6 +57,9 @@ type Lab struct {
 	// factory is the Image Factory of the newest rack.
 	factory atomic.Pointer[url.URL]
 
+	// newest is the version that a machine can be upgraded to.
+	newest string
+
 	mu    sync.Mutex
 	nodes []*Node
 	// authorities are the Talos CAs that the nodes' configs have had.
@@ -66,19 +69,19 @@ type Lab struct {
 // Run runs test in a new lab, and removes all that the lab has made, also if the test is killed.
 func Run(t testing.TB, limit time.Duration, test func(*Lab)) {
 	t.Helper()
-	run(t, TalosVersion, limit, "coredns", "make deps", test)
+	run(t, TalosVersion, TalosVersion, limit, "coredns", "make deps", test)
 }
 
 // RunWithServices is Run with a pod network, the real kube-proxy and CoreDNS, and AppImage.
 func RunWithServices(t testing.TB, limit time.Duration, test func(*Lab)) {
 	t.Helper()
-	run(t, TalosVersion, limit, "coredns", "make deps", withServices(test), "app")
+	run(t, TalosVersion, TalosVersion, limit, "coredns", "make deps", withServices(test), "app")
 }
 
 // RunWithDatabase is RunWithServices with TalosVersion or PreviousTalos, and with the images for StartDatabase.
 func RunWithDatabase(t testing.TB, talos string, limit time.Duration, test func(*Lab)) {
 	t.Helper()
-	run(t, talos, limit, "postgresql", "make deps-cluster", withServices(test), "app")
+	run(t, talos, TalosVersion, limit, "postgresql", "make deps-cluster", withServices(test), "app")
 }
 
 func withServices(test func(*Lab)) func(*Lab) {
@@ -92,14 +95,20 @@ func withServices(test func(*Lab)) func(*Lab) {
 // RunVersion is Run with TalosVersion or PreviousTalos.
 func RunVersion(t testing.TB, talos string, limit time.Duration, test func(*Lab)) {
 	t.Helper()
-	run(t, talos, limit, "talos/"+talos, "make deps-cluster", test)
+	run(t, talos, TalosVersion, limit, "talos/"+talos, "make deps-cluster", test)
+}
+
+// RunWithNextTalos is Run with machines that can be upgraded to NextTalos.
+func RunWithNextTalos(t testing.TB, limit time.Duration, test func(*Lab)) {
+	t.Helper()
+	run(t, TalosVersion, NextTalos, limit, "talos/"+NextTalos, "make deps-cluster", test)
 }
 
 // run needs the folders of deps.sh up to the last one, which the command provides. own are further programs of this folder.
-func run(t testing.TB, talos string, limit time.Duration, last, command string, test func(*Lab), own ...string) {
+func run(t testing.TB, talos, newest string, limit time.Duration, last, command string, test func(*Lab), own ...string) {
 	t.Helper()
 	lab.RunFor(t, limit, func(files string) { prepare(t, files, last, command, own) }, func(inner *lab.Lab) {
-		l := &Lab{Lab: inner, Talos: talos, t: t, programs: inner.Files + "/programs", cgroup: inner.Files + "/cgroup"}
+		l := &Lab{Lab: inner, Talos: talos, newest: newest, t: t, programs: inner.Files + "/programs", cgroup: inner.Files + "/cgroup"}
 		l.Shell(fmt.Sprintf("install %[1]s/talosctl %[1]s/kubectl %s", l.Files, lab.Bin))
 		debug.SetGCPercent(20) // the heap is mostly the registry's layers
 		l.makeRoot()

@@ -29,7 +29,7 @@ type Node struct {
 // boot is what a node is started with.
 type boot struct {
 	hostname, cmdline, schematic string
-	// upgraded boots TalosVersion in a lab of an older one.
+	// upgraded boots the lab's newest version in place of the one that it began with.
 	upgraded bool
 	// address, if valid, is set from outside. Talos runs DHCP only on a physical NIC.
 	address netip.Addr

@@ -16,14 +16,14 @@ var rootfsScript string
 
 const (
 	rootfs = scratch + "/rootfs"
-	// upgradeLayer lies over rootfs on a machine that was upgraded to TalosVersion.
+	// upgradeLayer lies over rootfs on a machine that was upgraded.
 	upgradeLayer = scratch + "/upgrade"
 )
 
 func (l *Lab) makeRoot() {
 	l.t.Helper()
 	l.Shell(fmt.Sprintf("FILES='%s' SCRATCH=%s VERSION=%s NEWEST=%s UPGRADE_LAYER=%s NAMESERVER=%s OWNER=%d\n%s",
-		l.Files, scratch, l.Talos, TalosVersion, upgradeLayer, lab.Nameserver, nodeRoot, rootfsScript))
+		l.Files, scratch, l.Talos, l.newest, upgradeLayer, lab.Nameserver, nodeRoot, rootfsScript))
 }
 
 // rootLayers returns the lower folders of a boot's root, as overlayfs takes them.

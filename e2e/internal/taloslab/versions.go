@@ -13,6 +13,8 @@ const (
 	TalosVersion = "v1.14.1"
 	// PreviousTalos is of the minor version before that.
 	PreviousTalos = "v1.13.9"
+	// NextTalos is the source of TalosVersion under the tag of the next minor version, which the product does not know.
+	NextTalos = "v1.15.0"
 	// BrokenTalos is the source of PreviousTalos under another tag, for a VM. It installs. At its boot, machined
 	// fails just after it has loaded META, and rolls back.
 	BrokenTalos = "v1.13.11"
@@ -62,7 +64,7 @@ func (l *Lab) Patches(contract string) Patches {
 
 // releases returns the version that the lab's containers begin with, and the one that a machine can be upgraded to.
 func (l *Lab) releases() []string {
-	return slices.Compact([]string{l.Talos, TalosVersion})
+	return slices.Compact([]string{l.Talos, l.newest})
 }
 
 // Contract returns the version contract that the lab's Talos generates.

@@ -58,7 +58,7 @@ func RunVM(t *testing.T, spec VMSpec, limit time.Duration, test func(*Lab, *VM))
 	if err := qemu.Missing(); err != nil {
 		needs.Lacking(t, "%v", err)
 	}
-	run(t, spec.Talos, limit, "talos/"+BrokenTalos, "make deps-vm", func(l *Lab) {
+	run(t, spec.Talos, TalosVersion, limit, "talos/"+BrokenTalos, "make deps-vm", func(l *Lab) {
 		l.packImages(2, spec)
 		l.serveRegistry(vmRegistryAddress, l.writeVMImage)
 		l.startRack(1, vmVersions, readBootFile)
