@@ -161,9 +161,17 @@ func (k *checker) dependencies() {
 		if d.unmet == nil && k.hasSection(d.needs) || d.unmet != nil && !d.unmet(k) {
 			continue
 		}
+		if d.unmet == nil && k.mayHaveMovedSections() {
+			continue
+		}
 		k.report(d.severity, inventory.RuleConfigIncomplete, d.hint(), "%s: %s", d.describe(), d.result)
 		k.moveLastFinding(d.needs.beginsAt, d.of.beginsAt)
 	}
+}
+
+// mayHaveMovedSections reports whether a document of a newer Talos may replace a section, as EtcdCAConfig does in 1.15.
+func (k *checker) mayHaveMovedSections() bool {
+	return k.atLeast(newestKnown+1) && slices.ContainsFunc(k.Kinds(), func(kind string) bool { return !isKnown(kind) })
 }
 
 // moveLastFinding moves a finding to the last patch with an entry that matches. Earlier functions have priority.

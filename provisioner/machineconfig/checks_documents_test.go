@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 func contentOf(t *testing.T, file string) string {
@@ -105,6 +106,24 @@ func TestAConfigWithoutEitherFormOfASecretIsRefused(t *testing.T) {
 				t.Errorf("it is at %s", found[0].File)
 			}
 		})
+	}
+}
+
+func TestADocumentOfANewerTalosMayReplaceASection(t *testing.T) {
+	t.Parallel()
+	const withoutEtcd = "machine: {type: controlplane}\ncluster: {ca: {crt: YQ==}}\n"
+
+	lacksEtcdCA := func(text string) bool {
+		config, err := machineconfig.Parse([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		return strings.Contains(config.Check(inventory.Node{TalosVersion: "v1.15.0"}).String(), "cluster.etcd.ca")
+	}
+
+	if !lacksEtcdCA(withoutEtcd) || lacksEtcdCA(withoutEtcd+doc("EtcdCAConfig", "ca: a")) {
+		t.Error("only the config without an unknown document lacks the CA of etcd")
 	}
 }
 
