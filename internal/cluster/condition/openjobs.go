@@ -6,7 +6,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
@@ -53,10 +52,11 @@ func (f Facts) findContinuation() string {
 		return ""
 	}
 
-	request.Cluster = f.Cluster
-	request.Continue = true
+	if request.Continue {
+		return own.Command
+	}
 
-	return commandline.OfRollout(rollout.Of(f.Rollout.Software), request)
+	return own.Command + " --continue"
 }
 
 // controlPlaneInstallations come before a stopped rollout, which an etcd without that member cannot spare a node for.
