@@ -78,6 +78,7 @@ func TestAMemberWithoutAFileIsDriftUntilThePrintedCommandHasRun(t *testing.T) {
 	}
 
 	worker := web.UnmanagedMember{Name: "node-05", Role: "worker", Address: s.machine("node-05").IP.String(), Command: "provision remove node-05 --cluster prod"}
+	worker.Release = "provision release node-05 --cluster prod"
 	s.inProd("remove", "node-04", "--yes").says(t, exitUsage, "node-04") // its machine has a file
 	if err := os.Rename(filepath.Join(folder, "renamed.yaml"), filepath.Join(folder, "node-04.yaml")); err != nil {
 		t.Fatal(err)

@@ -226,7 +226,10 @@ func unmanagedLists(members []web.UnmanagedMember) []risk {
 	}
 	list := risk{heading: "These members have no file in the inventory, and stay in the cluster until you restore it or remove them"}
 	for _, m := range members {
-		list.lines = append(list.lines, m.Name+" ("+strings.TrimSuffix(m.Role+"; "+m.Note, "; ")+"): "+cmp.Or(m.PowerOn, m.Release, m.Command))
+		if m.Release != "" {
+			list.lines = append(list.lines, m.Name+" is on hold, so first: "+m.Release)
+		}
+		list.lines = append(list.lines, m.Name+" ("+strings.TrimSuffix(m.Role+"; "+m.Note, "; ")+"): "+cmp.Or(m.PowerOn, m.Command))
 	}
 	return []risk{list}
 }
