@@ -65,7 +65,7 @@ func checkTalosVersion(v string) *problem {
 	case release.TooOld:
 		return wrong(RuleUnsupported, "use "+supportedRange(), "%q is not supported", v)
 	case release.TooNew:
-		hint := "use " + supportedRange() + ", until a release of provision supports it; nodes that run it already stay manageable"
+		hint := "use " + supportedRange() + ", until a release of provision supports it; that downgrades no node which runs it already"
 
 		return wrong(RuleUnsupported, hint, "%q is more than one minor version newer than this version of provision knows", v)
 	case release.Untested:

@@ -146,9 +146,13 @@ func TestANodeThatIsFarAheadStaysManageable(t *testing.T) {
 	s.moveAhead(distantTalos)
 
 	for _, view := range []string{"plan", "status"} {
-		if r := s.provision(view); strings.Contains(r.out, "--downgrade") {
+		if r := s.provision(view); strings.Contains(r.out, "--downgrade") || strings.Contains(r.out, "-> "+knownTalos) {
 			t.Errorf("%s proposes a downgrade:\n%s", view, r.out)
 		}
+	}
+
+	if codes := s.plannedCodes("--downgrade"); slices.ContainsFunc(codes, func(c upgrade.Code) bool { return c != upgrade.CodeTalosTooNew }) {
+		t.Errorf("the plan of a downgrade has %v", codes)
 	}
 
 	s.onNode("hold", "node-02", "--reason", "repair").says(t, exitDone)
@@ -160,6 +164,8 @@ func TestANodeThatIsFarAheadStaysManageable(t *testing.T) {
 	s.provision("config", "apply", "--yes").says(t, exitDone)
 	s.wantFutureKept("a config change")
 
+	edit(t, s.Fleet, "nodes/_defaults.yaml", knownTalos, distantTalos)
+	s.onNode("reboot", "node-02", "--yes").says(t, exitDone)
 	s.remove("node-03", "--yes").says(t, exitDone)
 	if diff := cmp.Diff([]string{"node-01", "node-02"}, s.nodeObjects()); diff != "" {
 		t.Errorf("Nodes (-want +got):\n%s", diff)

@@ -55,7 +55,9 @@ func (a *app) loadInventory(c settings.File, expected ...inventory.Rule) (*inven
 // printFindings prints errors and warnings, one on each line.
 func (a *app) printFindings(findings inventory.Findings) {
 	for _, f := range findings {
-		a.sayFinding(a.errOut, f)
+		if _, isTold := a.warned.LoadOrStore(f.String(), true); !isTold || f.Rule != inventory.RuleUntested {
+			a.sayFinding(a.errOut, f)
+		}
 	}
 }
 

@@ -126,10 +126,10 @@ var rules = map[string]rule{
 // commandsByNeed has the commands that can go on beside an error in the inventory. All others need everything.
 var commandsByNeed = map[isolation.Need][]string{
 	isolation.Clusters: {
-		"", "plan", "install", "upgrade", "reboot", "remove", "wipe", "resume", "inventory show", "inventory render",
-		"assets list", "assets pull", "cluster bootstrap", "cluster defrag", "cluster restore", "config diff", "config apply", "config render",
+		"", "plan", "install", "upgrade", "wipe", "resume", "inventory show", "inventory render",
+		"assets list", "assets pull", "cluster bootstrap", "cluster restore", "config render",
 	},
-	isolation.Running: {"cluster health", "cluster backup", "cluster kubeconfig"},
+	isolation.Running: {"cluster health", "cluster backup", "cluster kubeconfig", "cluster defrag", "config diff", "config apply", "reboot", "remove"},
 	isolation.Machines: {
 		"hold", "release", "stop", "suspend", "status", "watch", "events", "console", "bmc", "bmc boot", "bmc media insert", "bmc media eject",
 	},

@@ -314,6 +314,8 @@ func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 	case ours && p.Until == UntilReady && notReady(running) != "":
 		p.state = stateOnDisk(m)
 		return p.decide(ActionFollow, "is installed at "+p.host+"; "+notReady(running))
+	case ours && n.TalosVersion != "" && isAheadOf(running.Version, n.TalosVersion):
+		return p.decide(ActionSkip, fmt.Sprintf("already installed with Talos %s, which is newer than %s", running.Version, n.TalosVersion))
 	case ours && n.TalosVersion != "" && running.Version != n.TalosVersion:
 		return p.decide(ActionSkip, fmt.Sprintf("already installed with Talos %s, not %s: use %s to change the version", running.Version, n.TalosVersion, advice.Upgrade.Of(n.Cluster).Inline()))
 	case ours && p.Until.needsAccess():

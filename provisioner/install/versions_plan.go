@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -51,6 +52,9 @@ func (c *Controller) judgeJoining(ctx context.Context, plan *Plan, known *machin
 		}
 		if p = p.withVersions(cluster); p.getsConfig() && len(cluster.APIServers) == 0 && len(silent) > 0 {
 			p.Warnings = append(p.Warnings, "its Kubernetes and etcd versions were not compared with the cluster's, because they cannot be read from "+wording.FoldNames(silent))
+		}
+		if isAheadOf(cluster.NewestTalos, p.TalosVersion) {
+			p.Warnings = append(p.Warnings, "it gets Talos "+p.TalosVersion+", but the control planes run "+cluster.NewestTalos+", which is newer than this version of provision")
 		}
 		plan.Nodes[i] = p.withSecrets(running)
 	}
@@ -101,8 +105,15 @@ func (c *Controller) readVersions(ctx context.Context, plan Plan, staying []node
 				etcd, _ = admin.EtcdStatus(ctx, cp.host)
 			}
 			storage, _ := versions.Minor(etcd.StorageVersion)
+			var runs string
+			if len(specs) > 0 {
+				runs = admin.Inspect(ctx, cp.host).Version
+			}
 			mu.Lock()
 			defer mu.Unlock()
+			if versions.Compare(runs, cluster.NewestTalos) > 0 {
+				cluster.NewestTalos = runs
+			}
 			if err != nil {
 				silent = append(silent, cp.node.Name)
 			}
@@ -116,6 +127,13 @@ func (c *Controller) readVersions(ctx context.Context, plan Plan, staying []node
 	}
 	slices.Sort(silent)
 	return cluster, silent
+}
+
+// isAheadOf reports whether a running Talos is newer than the known ones, and than a wanted one.
+func isAheadOf(running, wanted string) bool {
+	number, _ := release.Parse(running)
+
+	return release.JudgeTalos(number.Major, number.Minor) > release.Known && versions.Compare(running, wanted) > 0
 }
 
 type nodeAt struct {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -76,9 +75,6 @@ func (k *checker) checkRunningDocuments() {
 		if k.atLeast(kindSince[key.kind]) && k.version.less(key.firstFor(k.version)) {
 			unknown = append(unknown, key.String())
 		}
-	}
-	if !k.atLeast(newestKnown + 1) {
-		unknown = append(unknown, effective.ListUnknown(k.Data())...)
 	}
 	if len(unknown) == 0 {
 		return

@@ -205,7 +205,7 @@ func isUnknownKind(err error) bool { return strings.Contains(err.Error(), "not r
 
 func patchHint(err error) string {
 	if isUnknownKind(err) {
-		return "fix the kind; this version of provision supports kinds up to Talos 1." + strconv.Itoa(newestKnown) + ", so put a newer document into the machineConfig file, where it is passed through unchanged"
+		return "fix the kind; this version of provision supports kinds up to Talos 1." + strconv.Itoa(newestKnown) + ", so add a newer document to the node with talosctl, or to a machineConfig file: it is kept in both cases"
 	}
 	return "test it with talosctl machineconfig patch"
 }

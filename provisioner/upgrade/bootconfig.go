@@ -48,6 +48,9 @@ func checkBootConfig(ctx context.Context, reader rolloutapi.ConfigReader, n Plan
 	case err != nil:
 		return []Finding{Find(CodeDetailsUnknown, n.Node, "its machine config cannot be checked for the new Talos: %v", err)}
 	}
+	if found := checkDowngradedConfig(stored, n); found != nil {
+		return found
+	}
 	stored = stored.RunningOn(n.Version.String())
 
 	var faults []configFault

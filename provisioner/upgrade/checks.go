@@ -54,7 +54,7 @@ func checkPath(p planner, m Machine, n *PlanNode) []Finding {
 	stops, err := Path(running, p.Target, p.Releases)
 	var unknown *UnknownStopError
 	switch {
-	case errors.Is(err, ErrDowngrade) && p.Downgrade:
+	case errors.Is(err, ErrDowngrade) && p.Downgrade && running.judgeTalos() != release.TooNew:
 		stops = []Version{p.Target} // checkCompatibility knows how far back the installer goes
 	case errors.Is(err, ErrDowngrade):
 		return []Finding{p.describeNewerNode(m, running)}

@@ -67,6 +67,9 @@ func (p *Plan) explainUnknownTalos() {
 			continue
 		}
 		cause := Find(CodeTalosTooNew, n.Node, "Talos %s is too new: this version of provision allows Talos up to 1.%d", v, release.NewestTalos().Minor+1)
+		if p.Software.kind().Version == kinds.TalosVersion {
+			cause.Hint = fmt.Sprintf("set talosVersion, or --to, to Talos 1.%d or older", release.NewestTalos().Minor+1)
+		}
 		n.Findings, p.Findings = append(slices.DeleteFunc(n.Findings, misleads), cause), slices.DeleteFunc(p.Findings, misleads)
 	}
 }

@@ -208,7 +208,7 @@ var reasons = map[Code]reason{
 	CodeReleasesKept:      {ScopeNote, advice.Text("there may be newer patches; to use them, let this host reach the Image Factory (assets.factory)")},
 	CodeDowngrade:         {ScopeRun, advice.Text("choose a version that is not older than that of any node, or downgrade the nodes with --downgrade")},
 	CodeIncompatible:      {ScopeRun, advice.Text("upgrade to an intermediate version first")},
-	CodeTalosTooNew:       {ScopeRun, advice.Text("update provision when a release supports that version, and restart the daemon; until then, only upgrades are refused")},
+	CodeTalosTooNew:       {ScopeRun, advice.Text("update provision when a release supports that version, and restart the daemon; until then, the node stays as it is")},
 	CodeUntested:          {ScopeNote, advice.Text("read the release notes of that version before you confirm")},
 	CodeNotChecked:        {ScopeNote, advice.Text("the nodes make these checks themselves, and the rollout stops at the first node that fails")},
 	CodeNotCompared:       {ScopeNote, advice.Text("the node keeps it; change it with `talosctl edit machineconfig`")},

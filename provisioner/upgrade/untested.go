@@ -5,7 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // This file has the rules for versions of Talos that are newer than this program.
@@ -42,6 +45,10 @@ func (p planner) untestedFindings(plan Plan) []Finding {
 		found = slices.Insert(found, 0, Find(CodeUntested, "", "%s is untested with this version of provision, so no daemon starts the first upgrade to it", name))
 	}
 
+	if first := p.chooseCanaries(plan); len(p.Canary) == 0 && len(first) > 0 {
+		found[0].Text += "; " + first[0] + " goes first and alone"
+	}
+
 	return found
 }
 
@@ -67,7 +74,7 @@ func (p planner) describeNewerNode(m Machine, running Version) Finding {
 	const text = "it runs %s, which is newer than %s"
 
 	isReverted := slices.ContainsFunc(p.Machines, func(other Machine) bool { return other.repair })
-	if running.judgeTalos() <= release.Known || isReverted {
+	if running.judgeTalos() <= release.Known || isReverted && running.judgeTalos() == release.Untested {
 		return Find(CodeDowngrade, m.Name, text, running, p.Target)
 	}
 
@@ -77,6 +84,26 @@ func (p planner) describeNewerNode(m Machine, running Version) Finding {
 	}
 
 	return f
+}
+
+// checkDowngradedConfig finds what only the newer Talos of a node can read. No config change removes that.
+func checkDowngradedConfig(stored machineconfig.Config, n PlanNode) []Finding {
+	if n.Version.judgeTalos() <= release.Known || n.next().judgeTalos() > release.Known {
+		return nil
+	}
+
+	unknown := canonical.ListUnknown(stored.Data())
+	if len(unknown) == 0 {
+		return nil
+	}
+
+	const text = "its machine config has %s, which Talos %s does not support: the node would boot without a config"
+
+	f := Find(CodeConfigRefused, n.Node, text, strings.Join(unknown, ", "), n.next())
+	f.Hint = "remove that with " + wording.InlineCommand("talosctl", "edit", "machineconfig", "--nodes", n.Host) +
+		", using the talosctl of the node's version, and from its machineConfig file if it is there"
+
+	return []Finding{f}
 }
 
 // checkNotCompared refuses a change of secrets, because one of them may stand in a part that is only kept.

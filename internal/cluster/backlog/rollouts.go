@@ -56,8 +56,8 @@ func ListProceeding(r web.Rollout) (names []string) {
 	return names
 }
 
-// consentCodes are the findings that only a flag of an operator overrules.
-var consentCodes = []upgrade.Code{upgrade.CodeConfigBreaking, upgrade.CodeDowngrade, upgrade.CodeSingleNode}
+// consentCodes are the findings that only an operator overcomes.
+var consentCodes = []upgrade.Code{upgrade.CodeConfigBreaking, upgrade.CodeDowngrade, upgrade.CodeSingleNode, upgrade.CodeTalosTooNew}
 
 // NeedsConsent reports whether a finding keeps the daemon from ever starting a rollout.
 func NeedsConsent(r web.Rollout) bool {

@@ -32,6 +32,8 @@ type Cluster struct {
 	APIServers []string
 	// Replaced has what the node's images take the place of.
 	Replaced Images
+	// NewestTalos is the newest version on a control plane, or "". Check does not use it.
+	NewestTalos string
 	// EtcdStorage is the minor version of etcd's data.
 	EtcdStorage int
 }

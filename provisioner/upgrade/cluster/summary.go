@@ -43,6 +43,13 @@ func Summary(plan upgrade.Plan) web.Rollout {
 	return r
 }
 
+// isAhead reports whether a node runs a Talos that is newer than this program and than the target. No downgrade is proposed for it.
+func isAhead(plan upgrade.Plan, n upgrade.PlanNode) bool {
+	isTooNew := slices.ContainsFunc(n.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeTalosTooNew })
+
+	return isTooNew && n.Version.Compare(plan.Target) > 0
+}
+
 func summarizeNode(plan upgrade.Plan, n upgrade.PlanNode) web.RolloutNode {
 	if rollout.Of(plan.Software).Configures {
 		return web.RolloutNode{Node: n.Node, Change: strings.Join(n.Keys, ", "), Reboots: len(n.Stops)}
@@ -50,6 +57,10 @@ func summarizeNode(plan upgrade.Plan, n upgrade.PlanNode) web.RolloutNode {
 	node, stops := web.RolloutNode{Node: n.Node, Change: plan.Software.At(n.Version)}, n.Stops
 	if rollout.Of(plan.Software).Version == rollout.TalosVersion {
 		node.Reboots = len(stops)
+	}
+	if len(stops) == 0 && isAhead(plan, n) {
+		node.Change += ", ahead of " + plan.Target.String()
+		return node
 	}
 	if len(stops) == 0 { // it is held, or ahead of the target
 		stops = []upgrade.Version{plan.Target}

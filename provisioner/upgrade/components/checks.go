@@ -15,6 +15,13 @@ import (
 // clusterFindings returns the reasons that concern the whole cluster, and not a single node.
 func (r *Runner) clusterFindings(s survey, stops []upgrade.Version) []upgrade.Finding {
 	found := r.Fitness(s.Survey)
+	if r.isTooNew() {
+		newest := release.NewestKubernetes() + 1
+		f := upgrade.Find(upgrade.CodeTalosUnsupported, "", "Kubernetes %s is too new: this version of provision allows Kubernetes up to 1.%d", r.o.Target, newest)
+		f.Hint = fmt.Sprintf("set kubernetesVersion, or --kubernetes, to 1.%d or older", newest)
+
+		return append(found, f)
+	}
 	if from, known := s.oldest(controlPlaneComponents...); known && len(stops) > 1 && !r.o.Stops {
 		found = append(found, upgrade.Find(upgrade.CodeKubernetesPath, "", "Kubernetes can only be upgraded one minor version at a time: %s", upgrade.WayOf(from, stops)))
 	}
@@ -28,6 +35,10 @@ func (r *Runner) clusterFindings(s survey, stops []upgrade.Version) []upgrade.Fi
 		found = append(found, r.kubeletFindings(k.Name, &k, r.o.Target)...)
 	}
 	return append(found, r.untestedFindings(s)...)
+}
+
+func (r *Runner) isTooNew() bool {
+	return release.JudgeKubernetes(r.o.Target.Major, r.o.Target.Minor) == release.TooNew
 }
 
 // untestedFindings is for a Kubernetes or a Talos that is one minor version newer than this program.
@@ -112,7 +123,7 @@ func (r *Runner) nodeFindings(m machine, stops []upgrade.Version) []upgrade.Find
 // talosFindings reports a Talos that cannot run a version on the way. A Talos that is newer than the library may also be
 // why the components are unknown, and with them the way.
 func (r *Runner) talosFindings(m machine, stops []upgrade.Version) []upgrade.Finding {
-	if !m.Running.Reached { // its Talos is unknown, and its absence blocks the run already
+	if !m.Running.Reached || r.isTooNew() { // either blocks the run already
 		return nil
 	}
 	if m.err != nil && len(stops) == 0 {
