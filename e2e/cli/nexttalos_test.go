@@ -83,6 +83,7 @@ func TestADaemonLeavesTheFirstUpgradeToAnUntestedTalosToAnOperator(t *testing.T)
 	t.Parallel()
 	s := newGitSite(t, fleet.Config{Clusters: oneAndTwoWorkers, TalosVersion: knownTalos}, "  autoUpgrade: true\n", "")
 
+	edit(t, s.Fleet, "nodes/_defaults.yaml", "talosVersion:", "kubernetesVersion: v1.38.0\ntalosVersion:")
 	s.pushTalos(knownTalos, untestedTalos)
 	s.d.untilCondition("out of sync", func(c web.Condition) bool { return c.Status == web.ConditionOutOfSync })
 	s.command("--node", "node-03", "--yes").says(t, exitDone)
@@ -90,8 +91,13 @@ func TestADaemonLeavesTheFirstUpgradeToAnUntestedTalosToAnOperator(t *testing.T)
 	s.d.stays("the other nodes", func() bool { return s.machine("node-02").Installers()+s.machine("node-01").Installers() == 0 })
 
 	pasteNext(t, s.Fleet, s.provision("status"))
-	s.untilReady()
 	s.allRun(untestedTalos)
+
+	s.d.untilCondition("the Kubernetes upgrade", func(c web.Condition) bool {
+		return c.Status == web.ConditionOutOfSync && c.Blockers[0].Reason == "kubernetes"
+	})
+	pasteNext(t, s.Fleet, s.provision("status"))
+	s.untilReady()
 
 	s.pushTalos(untestedTalos, "v1.15.1")
 	s.d.until("the patch release", func() bool { return s.running()["node-01"] == "v1.15.1" })

@@ -251,7 +251,8 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 		flagLength := func(o web.Obstacle) int { return len(acceptingFlags[upgrade.Code(o.Code)]) }
 		for _, o := range slices.SortedStableFunc(slices.Values(r.Findings), func(a, b web.Obstacle) int { return flagLength(a) - flagLength(b) }) {
 			isTold := slices.ContainsFunc(slices.Concat(found, missingImages(f)), func(told web.Blocker) bool { return told.Reason == o.Code })
-			if !o.LeavesOut && o.Code != string(upgrade.CodeUnfinished) && !isTold && !f.isSymptom(o.Code, o.Nodes...) {
+			isExplained := isTold || f.isSymptom(o.Code, o.Nodes...) || f.awaitsTalosUpgrade(o)
+			if !o.LeavesOut && o.Code != string(upgrade.CodeUnfinished) && !isExplained {
 				found = append(found, f.describeObstacle(r, o))
 			}
 		}
@@ -263,6 +264,16 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 		add(waitingRollout(u))
 	}
 	return found
+}
+
+// awaitsTalosUpgrade reports whether an obstacle of a Kubernetes upgrade is left to a Talos upgrade that can start. One commit
+// often raises both versions.
+func (f Facts) awaitsTalosUpgrade(o web.Obstacle) bool {
+	canStart := func(r web.Rollout) bool {
+		return rollout.Of(r.Kind).Version == rollout.TalosVersion && len(backlog.ListProceeding(r)) > 0
+	}
+
+	return o.Code == string(upgrade.CodeTalosUnsupported) && len(o.Nodes) > 0 && slices.ContainsFunc(f.rollouts(), canStart)
 }
 
 // describeObstacle only offers the command of the rollout at once if a flag of it accepts the obstacle.
