@@ -115,7 +115,8 @@ func (s runStore) IsReinstalled(_ context.Context, r upgrade.Record) (bool, erro
 	return installed.Since.After(r.Since) && installed.ConfiguredBy > second || s.hasNewBoard(r), err
 }
 
-// hasNewBoard is only true if the inventory names the machine that runs as the node now (I5).
+// hasNewBoard is only true if the inventory names the machine that runs at the node's address now (I5). At another
+// address, it is another node that has got the name (I11).
 func (s runStore) hasNewBoard(r upgrade.Record) bool {
 	n, err := s.u.live.Node(r.Node)
 	if err != nil {
@@ -123,7 +124,7 @@ func (s runStore) hasNewBoard(r upgrade.Record) bool {
 	}
 
 	m := s.u.live.Machine(n)
-	if m == nil || !m.Running.Reached || m.Conflict != "" {
+	if m == nil || !m.Running.Reached || m.Conflict != "" || m.Address() != r.Host {
 		return false
 	}
 
