@@ -138,6 +138,11 @@ func TestANodeOfTheNextTalosKeepsWhatIsUnknownThroughEveryJob(t *testing.T) {
 		t.Errorf("the older Talos could not read the config, but the plan has only %v", codes)
 	}
 
+	edit(t, s.Fleet, "nodes/_defaults.yaml", "talosVersion:", "kubernetesVersion: v1.37.0\ntalosVersion:")
+	if r := s.provision("plan"); !strings.Contains(r.out, string(upgrade.CodeKubernetesDowngrade)) || strings.Contains(r.out, "-> v1.37.0") {
+		t.Errorf("after a revert of Kubernetes, the plan is:\n%s", r.out)
+	}
+
 	s.provision("upgrade", "--kubernetes", "v1.39.0", "--dry-run").says(t, exitRefused)
 
 	if codes := s.plannedCodes("--to", "v1.16.0"); !slices.Contains(codes, upgrade.CodeTalosTooNew) {

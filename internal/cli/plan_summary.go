@@ -52,11 +52,11 @@ func planSummary(p wholePlan) string {
 		if rollout.Of(r.Kind).Configures {
 			changing = configuring
 		}
-		isTooNew := slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return o.Code == string(upgrade.CodeTalosTooNew) })
+		isInVain := slices.ContainsFunc(r.Findings, backlog.IsWrongVersion)
 		for _, n := range r.Nodes {
 			if backlog.IsLeftOut(r, n.Node) {
 				leftOut[n.Node] = true
-			} else if !isTooNew {
+			} else if !isInVain {
 				changing[n.Node] = true
 			}
 		}

@@ -56,10 +56,17 @@ func ListProceeding(r web.Rollout) (names []string) {
 	return names
 }
 
-// consentCodes are the findings that only an operator overcomes.
-var consentCodes = []upgrade.Code{upgrade.CodeConfigBreaking, upgrade.CodeDowngrade, upgrade.CodeSingleNode, upgrade.CodeTalosTooNew}
+// consentCodes are the findings that only a flag of an operator overrules.
+var consentCodes = []upgrade.Code{upgrade.CodeConfigBreaking, upgrade.CodeDowngrade, upgrade.CodeSingleNode}
 
 // NeedsConsent reports whether a finding keeps the daemon from ever starting a rollout.
 func NeedsConsent(r web.Rollout) bool {
-	return slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return slices.Contains(consentCodes, upgrade.Code(o.Code)) })
+	needsFlag := slices.ContainsFunc(r.Findings, func(o web.Obstacle) bool { return slices.Contains(consentCodes, upgrade.Code(o.Code)) })
+
+	return needsFlag || slices.ContainsFunc(r.Findings, IsWrongVersion)
+}
+
+// IsWrongVersion reports whether a rollout cannot reach its target at all, so that the inventory must name another one.
+func IsWrongVersion(o web.Obstacle) bool {
+	return o.Code == string(upgrade.CodeTalosTooNew) || o.Code == string(upgrade.CodeKubernetesDowngrade)
 }

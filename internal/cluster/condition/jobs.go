@@ -247,6 +247,10 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 		return nil
 	}
 	add := func(r web.Rollout) {
+		if i := slices.IndexFunc(r.Findings, backlog.IsWrongVersion); i >= 0 { // to remove the other obstacles would not help
+			r.Findings = r.Findings[i : i+1]
+		}
+
 		// A flag only helps once the other obstacles are gone.
 		flagLength := func(o web.Obstacle) int { return len(acceptingFlags[upgrade.Code(o.Code)]) }
 		for _, o := range slices.SortedStableFunc(slices.Values(r.Findings), func(a, b web.Obstacle) int { return flagLength(a) - flagLength(b) }) {
@@ -307,7 +311,7 @@ func (f Facts) describeObstacle(r web.Rollout, o web.Obstacle) web.Blocker {
 	case upgrade.CodeDowngrade:
 		b.Step = f.startRollout(r).Noting("only an operator may downgrade these nodes")
 		b.Instead = []advice.Step{advice.ByHand("commit the version that they run").If("to keep it")}
-	case upgrade.CodeTalosTooNew:
+	case upgrade.CodeTalosTooNew, upgrade.CodeKubernetesDowngrade:
 		b.Step = advice.ByHand(o.Hint)
 	case upgrade.CodeStorageDegraded:
 		b.Step = f.startRollout(r).After("wait until the storage has recovered, or repair it")

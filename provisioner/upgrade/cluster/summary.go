@@ -43,11 +43,13 @@ func Summary(plan upgrade.Plan) web.Rollout {
 	return r
 }
 
-// isAhead reports whether a node runs a Talos that is newer than this program and than the target. No downgrade is proposed for it.
+// isAhead reports whether a node runs a newer version than the target, and no downgrade is proposed for it.
 func isAhead(plan upgrade.Plan, n upgrade.PlanNode) bool {
-	isTooNew := slices.ContainsFunc(n.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeTalosTooNew })
+	mustStay := slices.ContainsFunc(n.Findings, func(f upgrade.Finding) bool {
+		return f.Code == upgrade.CodeTalosTooNew || f.Code == upgrade.CodeKubernetesDowngrade
+	})
 
-	return isTooNew && n.Version.Compare(plan.Target) > 0
+	return mustStay && n.Version.Compare(plan.Target) > 0
 }
 
 func summarizeNode(plan upgrade.Plan, n upgrade.PlanNode) web.RolloutNode {

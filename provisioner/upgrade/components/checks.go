@@ -108,7 +108,7 @@ func (r *Runner) nodeFindings(m machine, stops []upgrade.Version) []upgrade.Find
 				"both in the inventory and with "+wording.InlineCommand("talosctl", "edit", "machineconfig", "--nodes", m.Host)))
 		case versions.Downgrade:
 			f := upgrade.Find(upgrade.CodeKubernetesDowngrade, m.Name, "its %s is %s, which is newer than %s", c, v, r.o.Target)
-			f.Hint = "Kubernetes cannot be downgraded, so an upgrade that has begun must be finished: set kubernetesVersion, or --kubernetes, to " + v.String() + " or newer"
+			f.Hint = "Kubernetes cannot be downgraded: set kubernetesVersion, or --kubernetes, to " + v.String() + " or newer"
 			found = append(found, f)
 		default:
 			found = slices.Concat(found, optionFindings(r.o.Cluster, m.Name, c, spec, v, r.o.Target), r.pinFindings(m, c, stops))
