@@ -134,8 +134,7 @@ var refusals = []struct {
 	}},
 	{upgrade.CodeDowngrade, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Running.Version = "v1.14.1" }}, // siderolabs/omni#509
 	{upgrade.CodeIncompatible, upgrade.ScopeRun, "w-1", func(o *upgrade.Options, _ *upgrade.Survey) {
-		o.Target, o.Stops = upgrade.Version{Major: 1, Minor: 15}, true
-		o.Releases = []upgrade.Version{{Major: 1, Minor: 14, Patch: 1}}
+		o.Target, o.Downgrade = upgrade.Version{Major: 1, Minor: 11, Patch: 6}, true
 	}},
 	{upgrade.CodeKubernetes, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Kubernetes.Kubelet = "v1.30.9" }},
 	{upgrade.CodeKubernetes, upgrade.ScopeRun, "cp-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Kubernetes = "v1.37.0" }},
