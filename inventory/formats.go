@@ -101,8 +101,9 @@ func enumerated(values ...string) format {
 }
 
 func versionsPattern() string {
-	var minors []string
-	for _, minor := range listTalosMinors() {
+	allowed := listTalosMinors()
+	minors := make([]string, 0, len(allowed))
+	for _, minor := range allowed {
 		minors = append(minors, fmt.Sprint(minor))
 	}
 	return `^v1\.(` + strings.Join(minors, "|") + `)\.(0|[1-9][0-9]*)(-[0-9A-Za-z.-]+)?$`

@@ -47,9 +47,7 @@ func (rc *reconciler) continueUpgrade(l *leading, r *requestedUpgrade) error {
 		}
 	}
 	switch {
-	case r.Automatic && request.Downgrade && !rc.rollouts.isRevert(rc.inventory.newestGeneration(), plan): // the target has changed since the comparison
-		return rc.dropNeedless(request)
-	case r.Automatic && !request.Continue && cluster.Summary(plan).Untested: // the same
+	case r.Automatic && rc.needsOperator(request, plan):
 		return rc.dropNeedless(request)
 	case r.waitsOutProblems() && rc.isBlocked(r, request, plan):
 		return blockedPlan{plan}
@@ -57,6 +55,13 @@ func (rc *reconciler) continueUpgrade(l *leading, r *requestedUpgrade) error {
 		return rc.dropNeedless(request)
 	}
 	return rc.runRequested(ctx, l, r, op, cancel)
+}
+
+// needsOperator reports whether the target has changed since the comparison, to one that no daemon takes a cluster to.
+func (rc *reconciler) needsOperator(request web.UpgradeRequest, plan upgrade.Plan) bool {
+	isDowngrade := request.Downgrade && !rc.rollouts.isRevert(rc.inventory.newestGeneration(), plan)
+
+	return isDowngrade || !request.Continue && cluster.Summary(plan).Untested
 }
 
 // nextRequestOrCure lets an automatic config change pass the unfinished rollout that it may cure (I24).

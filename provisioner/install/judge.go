@@ -314,10 +314,8 @@ func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 	case ours && p.Until == UntilReady && notReady(running) != "":
 		p.state = stateOnDisk(m)
 		return p.decide(ActionFollow, "is installed at "+p.host+"; "+notReady(running))
-	case ours && n.TalosVersion != "" && isAheadOf(running.Version, n.TalosVersion):
-		return p.decide(ActionSkip, fmt.Sprintf("already installed with Talos %s, which is newer than %s", running.Version, n.TalosVersion))
 	case ours && n.TalosVersion != "" && running.Version != n.TalosVersion:
-		return p.decide(ActionSkip, fmt.Sprintf("already installed with Talos %s, not %s: use %s to change the version", running.Version, n.TalosVersion, advice.Upgrade.Of(n.Cluster).Inline()))
+		return p.decide(ActionSkip, describeOtherVersion(running.Version, n))
 	case ours && p.Until.needsAccess():
 		p.state = p.Until.State()
 		return p.decide(ActionDone, fmt.Sprintf("already %s at %s, confirmed by its identity", p.state, p.host))

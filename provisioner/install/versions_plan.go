@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
@@ -127,6 +128,15 @@ func (c *Controller) readVersions(ctx context.Context, plan Plan, staying []node
 	}
 	slices.Sort(silent)
 	return cluster, silent
+}
+
+// describeOtherVersion advises no upgrade that would be a downgrade from a Talos that this program does not know.
+func describeOtherVersion(running string, n inventory.Node) string {
+	if isAheadOf(running, n.TalosVersion) {
+		return fmt.Sprintf("already installed with Talos %s, which is newer than %s", running, n.TalosVersion)
+	}
+
+	return fmt.Sprintf("already installed with Talos %s, not %s: use %s to change the version", running, n.TalosVersion, advice.Upgrade.Of(n.Cluster).Inline())
 }
 
 // isAheadOf reports whether a running Talos is newer than the known ones, and than a wanted one.
