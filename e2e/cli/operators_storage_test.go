@@ -132,6 +132,7 @@ func TestI27AReinstallationOfStorageNodesWaitsForTheData(t *testing.T) {
 	site.test("two nodes of Ceph", func(t *testing.T, s operatorSite) {
 		rook := s.StartRook(t, standins.RookOptions{Nodes: threeWorkers()})
 		rook.SetRecovery("node-02", longRecovery)
+		rook.SetRecovery("node-03", longRecovery) // either may go last
 
 		s.provision(strings.Fields("--node node-[02-03] --reinstall node-[02-03] --yes")...).says(t, exitDone)
 		s.wantHarmed("node-02", "node-03")

@@ -114,6 +114,9 @@ func (w workloadGuard) awaitReturn(ctx context.Context) error {
 		returnToService(ctx, n)
 		err = w.awaitPods(ctx, g, drained[i].Before)
 	}
+	if err == nil && !g.NoWorkloadWait {
+		err = w.awaitStorage(ctx, g)
+	}
 	if short, timedOut := errors.AsType[*guard.WorkloadError](err); timedOut {
 		return &Failure{Cause: CauseWorkloads, Err: fmt.Errorf("it is installed and Ready, but %w", short), Hint: short.Hint + "; " + hints[CauseWorkloads]}
 	}
@@ -121,6 +124,34 @@ func (w workloadGuard) awaitReturn(ctx context.Context) error {
 		return err
 	}
 	return w.forget(drained[i])
+}
+
+// awaitStorage ends the turn of a node only when the data is as redundant as before, also if no node follows (I27).
+func (w workloadGuard) awaitStorage(ctx context.Context, g reinstall.Guards) error {
+	n := w.n
+	cluster, err := g.Connect(ctx, false)
+	if err != nil {
+		return err
+	}
+
+	var faults string
+
+	wait := guard.Wait{Since: time.Now(), Poll: g.Timeouts.Poll, Tell: n.tell}
+	wait.OthersAway = func() bool { return n.run.away.has(isReinstalling) }
+	wait.Look = func(ctx context.Context) ([]guard.Obstacle, error) {
+		now := guard.NewStorage(cluster, g.Custom).Read(ctx).Without(n.run.approval().Degraded)
+		if faults = now.DescribeFaults(); len(now.Faults) == 0 {
+			return nil, nil
+		}
+
+		return []guard.Obstacle{{Text: faults, Patience: guard.RecoveryPatience(g.Timeouts.Gate), Left: now.CountMissing()}}, nil
+	}
+
+	if _, err := wait.Await(ctx); err != nil || faults == "" {
+		return err
+	}
+
+	return &guard.WorkloadError{Problem: faults, Hint: "wait until the storage has recovered, or repair it"}
 }
 
 func (w workloadGuard) awaitPods(ctx context.Context, g reinstall.Guards, before workloads.Baseline) error {
