@@ -38,6 +38,10 @@ func (o *rolloutOp) noteStart() error {
 			started.Preempted = new(*stopped)
 			started.Preempted.Preempted = nil
 		}
+		if last := c.Started; o.automatic && last != nil && last.FailedGeneration == o.generation.ID {
+			started.LacksImage = last.LacksImage // a retry proves nothing before it has pulled the image
+			o.retriesPull = last.LacksImage
+		}
 		c.Started = started
 		if c.Revert != nil && o.plan.Software == upgrade.SoftwareTalos && c.Revert.Version == o.plan.Target.String() {
 			c.Revert = nil // the version is wanted again

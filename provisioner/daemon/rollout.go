@@ -48,6 +48,8 @@ type rolloutOp struct {
 	generation source.Generation
 	// earlier is the request that had begun or continued its run before, or nil.
 	earlier *record.StartedRollout
+	// retriesPull means that the last attempt has not found one of its images.
+	retriesPull bool
 	// reloads is the count of the daemon at that time.
 	reloads   int
 	automatic bool
@@ -124,8 +126,8 @@ func (o *rolloutOp) Run(ctx context.Context) error {
 	if o.request.Continue && errors.Is(err, upgrade.ErrParked) && reflect.DeepEqual(before.records, o.stored.records) {
 		o.updateRecord(o.forgetRefusedFlags)
 	}
-	if errors.Is(err, talos.ErrImageNotFound) {
-		o.updateRecord(o.noteMissingImage)
+	if lacksImage := errors.Is(err, talos.ErrImageNotFound); lacksImage || o.retriesPull {
+		o.updateRecord(func(c *record.Cluster) { o.noteMissingImage(c, lacksImage) })
 	}
 	if errors.Is(err, upgrade.ErrFailed) && !o.isCorrected() {
 		o.noteFailedConfigs()
@@ -135,9 +137,10 @@ func (o *rolloutOp) Run(ctx context.Context) error {
 }
 
 // noteMissingImage keeps the diagnosis from advising a continuation that would fail in the same way.
-func (o *rolloutOp) noteMissingImage(c *record.Cluster) {
+func (o *rolloutOp) noteMissingImage(c *record.Cluster, isMissing bool) {
 	if started := c.FindStarted(o.upgrade.RunID()); started != nil {
-		started.LacksImage = true
+		started.LacksImage = isMissing
+		started.FailedGeneration = o.generation.ID
 	}
 }
 

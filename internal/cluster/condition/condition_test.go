@@ -44,6 +44,20 @@ func lacks(n backlog.Node) func(*condition.Facts) {
 	return func(f *condition.Facts) { f.Backlog = backlog.Cluster{AutoInstall: true, Nodes: []backlog.Node{n}} }
 }
 
+func TestTheRetryOfAMissingImageIsNoProgressUntilANodeBegins(t *testing.T) {
+	t.Parallel()
+
+	for state, want := range map[string]web.ConditionStatus{"Pending": web.ConditionBlocked, "Cordoned": web.ConditionProgressing} {
+		f := condition.Facts{Cluster: "prod"}
+		f.Rollout = web.UpgradeInfo{ID: "run-2", Target: "v1.13.7", Active: true, Nodes: []web.UpgradeNode{{Node: "node-01", State: state}}}
+		f.Record.Started = &record.StartedRollout{Run: "run-2", Automatic: true, LacksImage: true}
+
+		if got := condition.Of(f).Status; got != want {
+			t.Errorf("with a node that is %s, the status is %s, want %s", state, got, want)
+		}
+	}
+}
+
 func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 	t.Parallel()
 	const resume, rotate = "provision resume --cluster prod", "provision cluster rotate prod"

@@ -330,8 +330,23 @@ func (f Facts) lacksImage(r web.Rollout) bool {
 	return started != nil && started.LacksImage && r.Target != "" && f.findJob(started.Run).Target == r.Target
 }
 
+// retriesPull reports whether the daemon asks again for an image that was missing, and has not got it yet.
+func (f Facts) retriesPull() bool {
+	started := f.Record.Started
+	hasBegun := slices.ContainsFunc(f.Rollout.Nodes, func(n web.UpgradeNode) bool { return n.State != string(upgrade.Pending) })
+
+	return f.Rollout.Active && !hasBegun && started != nil && started.LacksImage && started.Automatic
+}
+
 // missingImages come before the jobs, because installations need that image too.
 func missingImages(f Facts) (found []web.Blocker) {
+	if u := f.Rollout; f.retriesPull() {
+		r := web.Rollout{Kind: u.Software, Target: u.Target}
+		b := web.Blocker{Reason: rollout.CodeImageNotFound, Step: f.startRollout(r)}
+
+		return []web.Blocker{f.describeMissingImage(b, r.Kind, r.Target)}
+	}
+
 	for _, r := range f.rollouts() {
 		if f.lacksImage(r) {
 			past := f.findJob(f.Record.Started.Run)

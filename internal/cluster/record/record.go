@@ -102,7 +102,7 @@ type StartedRollout struct {
 	Commits string `json:"commits,omitempty"`
 	// FailedConfigs has the digest of the config that the inventory had for each node on which it has failed, by node name.
 	FailedConfigs map[string]string `json:"failedConfigs,omitempty"`
-	// FailedGeneration is the ID of that inventory.
+	// FailedGeneration is the ID of that inventory, or of the one whose image was missing.
 	FailedGeneration string `json:"failedGeneration,omitempty"`
 	// LacksImage means that the registry did not have one of its images at the last attempt.
 	LacksImage bool `json:"lacksImage,omitempty"`
