@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/stmcginnis/gofish/schemas"
+
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 )
 
 // Finding is something that the BMC shows, and that speaks against a boot.
@@ -52,7 +54,7 @@ func (c *Client) CheckBoot(ctx context.Context, kind BootKind, signed bool) []Fi
 	ctx, cancel := within(ctx, c.cfg.Timeouts.Dial) // a plan must not wait long for what it can do without
 	defer cancel()
 	bios := k.readBIOS(ctx)
-	return slices.Concat(k.override(ctx), k.mode(bios), k.switches(ctx, bios), k.secureBoot(ctx, bios), k.health())
+	return slices.Concat(k.override(ctx), k.mode(bios), k.switches(ctx, bios), k.secureBoot(ctx, bios), k.health(ctx))
 }
 
 // read returns a document, or nil. It asks only once.
@@ -145,12 +147,12 @@ func (k bootCheck) secureBoot(ctx context.Context, bios biosSettings) []Finding 
 }
 
 // health is never certain, because machines with a failed power supply or fan boot well.
-func (k bootCheck) health() []Finding {
-	var d struct{ Status object[schemas.Status] }
-	if json.Unmarshal(k.sys.raw, &d) != nil || !strings.EqualFold(healthOf(d.Status.value), string(schemas.CriticalHealth)) {
+func (k bootCheck) health(ctx context.Context) []Finding {
+	e := &examination{c: k.c, vendor: k.vendor, sys: k.sys}
+	if !e.readFaults(ctx) || len(e.Faults) == 0 {
 		return nil
 	}
-	return []Finding{{Text: "its BMC reports Critical health", Remedy: "check the BMC's event log"}}
+	return []Finding{{Text: e.DescribeFaults(), Remedy: bmcreport.Remedy}}
 }
 
 // healthOf returns the worse of a resource's own health and that of its parts, or "".

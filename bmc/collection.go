@@ -38,7 +38,7 @@ func (c *Client) documents(ctx context.Context, collection string, most int, pro
 // expand asks for a collection with its members (DSP0266, "The $expand query parameter"). It returns
 // nothing unless the BMC offers that, and sends all of it at the first try.
 func (c *Client) expand(ctx context.Context, collection, property string) (paths []string, whole map[string]json.RawMessage) {
-	if collection == "" || ctx.Err() != nil || lookup(c.root.Features, "ExpandQuery", "NoLinks") != "true" {
+	if collection == "" || ctx.Err() != nil || !c.canExpand() {
 		return nil, nil
 	}
 	var page pageDocument
@@ -57,6 +57,8 @@ func (c *Client) expand(ctx context.Context, collection, property string) (paths
 	}
 	return paths, whole
 }
+
+func (c *Client) canExpand() bool { return lookup(c.root.Features, "ExpandQuery", "NoLinks") == "true" }
 
 // schema decodes a document into a type of gofish. These give up at one property of a wrong type, so
 // such properties are left out.

@@ -183,18 +183,23 @@ func repair(body []byte) []byte {
 
 // lookup follows keys through nested objects, and returns the scalar at their end, or "".
 func lookup(document json.RawMessage, keys ...string) string {
-	for _, key := range keys {
-		var fields map[string]json.RawMessage
-		if json.Unmarshal(document, &fields) != nil {
-			return ""
-		}
-		document = fields[key]
-	}
 	var t text
-	if json.Unmarshal(document, &t) != nil {
+	if json.Unmarshal(descend(document, keys...), &t) != nil {
 		return ""
 	}
 	return string(t)
+}
+
+// descend returns a nested property of a document, or nil.
+func descend(document json.RawMessage, keys ...string) json.RawMessage {
+	for _, key := range keys {
+		var fields map[string]json.RawMessage
+		if json.Unmarshal(document, &fields) != nil {
+			return nil
+		}
+		document = fields[key]
+	}
+	return document
 }
 
 // keysOf returns the keys of an object, or nil if it is something else.

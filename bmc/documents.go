@@ -56,6 +56,7 @@ type rootDocument struct {
 	Managers       link            `json:"Managers"`
 	SessionService link            `json:"SessionService"`
 	UpdateService  link            `json:"UpdateService"`
+	Tasks          link            `json:"Tasks"`
 	Features       json.RawMessage `json:"ProtocolFeaturesSupported"`
 	Links          object[struct {
 		Sessions link `json:"Sessions"`

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stmcginnis/gofish/schemas"
+
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 )
 
 // driver is the protocol of a Client. The Client keeps what all protocols share: the limits for a BMC
@@ -21,6 +23,7 @@ type driver interface {
 	// system reads the machine, at least its power state.
 	system(ctx context.Context) (*machine, *systemDocument, error)
 	identify(ctx context.Context) (Identity, error)
+	examine(ctx context.Context, q bmcreport.Query) (bmcreport.Reading, error)
 	consoles(ctx context.Context) ([]Console, error)
 
 	override(ctx context.Context) (BootOverride, error)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,91 +13,210 @@ import (
 	"unicode"
 
 	"github.com/stmcginnis/gofish/schemas"
+
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 )
 
 const (
 	// lastEvents is how many entries of the event log are shown, and maxEvent limits each, in bytes.
 	lastEvents = 8
 	maxEvent   = 300
+	// searchedEvents is how many entries are read if each costs a request, or if the log has several pages.
+	searchedEvents = 24
 	// maxLogs limits the log services of a system or a manager.
 	maxLogs = 32
 )
 
-// progressAndEvents returns the boot progress and the newest entries of the event log, as far as they
-// can be read.
-func (c *Client) progressAndEvents(ctx context.Context) (lines []string) {
-	m, sys, err := c.look(ctx)
+// lastBoot is how far back LastWords reads the event log. It has room for the longest POST.
+const lastBoot = time.Hour
+
+// describeLastBoot returns the boot progress, the recent events and the active faults, as far as they can be read.
+func (c *Client) describeLastBoot(ctx context.Context) (lines []string) {
+	r, err := c.Examine(ctx, bmcreport.AskWhyDown(time.Now().Add(-lastBoot)))
 	if err != nil {
 		return nil
 	}
-	if p := progressOf(m, sys); p.State != "" {
-		lines = append(lines, c.printable(fmt.Sprintf("boot progress: %s, power %s", p.State, p.Power), maxEvent))
+
+	if r.StageName != "" {
+		lines = append(lines, fmt.Sprintf("boot progress: %s, power %s", r.StageName, r.Power))
 	}
-	ctx, cancel := c.operation(ctx)
-	defer cancel()
-	for _, e := range c.newestEvents(ctx, c.eventLog(ctx, m.vendor, sys)) {
-		if said := cmp.Or(e.Message, e.MessageID); said != "" {
-			lines = append(lines, c.printable(fmt.Sprintf("event log: %s %s %s", e.Created, e.Severity, said), maxEvent))
-		}
+	if r.Update != "" {
+		lines = append(lines, "firmware update: "+r.Update)
 	}
+
+	if !r.Knows(bmcreport.TopicLog) {
+		lines = append(lines, "event log: it could not be read")
+	}
+	for _, e := range r.Log {
+		lines = append(lines, fmt.Sprintf("event log: %s %s %s", formatEventTime(e.Time), e.Severity, e.Message))
+	}
+
+	for _, f := range r.Faults {
+		lines = append(lines, "fault: "+f.String())
+	}
+
 	return lines
 }
 
-// eventLog returns the path of the entries, or "". The log belongs to the system or to its manager.
-func (c *Client) eventLog(ctx context.Context, v vendor, sys *systemDocument) string {
-	among := func(services string) string {
-		paths := c.list(ctx, services, maxLogs)
-		for _, name := range []string{v.eventLog, "SEL", "EventLog"} {
-			if i := slices.IndexFunc(paths, func(p string) bool { return strings.EqualFold(lastElement(p), name) }); i >= 0 {
-				return c.linkIn(ctx, paths[i], "Entries")
+func formatEventTime(at time.Time) string {
+	if at.IsZero() {
+		return "(undated)"
+	}
+
+	return at.UTC().Format(time.RFC3339)
+}
+
+func (e *examination) readLog(ctx context.Context) bool {
+	path := e.findLog(ctx, slices.Concat(e.vendor.eventLogs, []string{"SEL", "EventLog"}))
+
+	entries, isKnown := e.c.readLogEnd(ctx, path)
+	if len(entries) > 0 {
+		e.Log = selectEvents(entries, parseEventTime(lookup(e.readManager(ctx), "DateTime")), e.since)
+	}
+
+	return isKnown
+}
+
+// findLog returns the path of the entries of the first log with one of some names, or "". It belongs to the system or to its manager.
+func (e *examination) findLog(ctx context.Context, names []string) string {
+	search := func(services string) string {
+		paths := e.c.list(ctx, services, maxLogs)
+
+		for _, name := range names {
+			i := slices.IndexFunc(paths, func(p string) bool { return strings.EqualFold(lastElement(p), name) })
+			if i < 0 {
+				continue
+			}
+
+			if entries := linkAt(e.c.readDocument(ctx, paths[i]), "Entries"); entries != "" {
+				return entries
 			}
 		}
+
 		return ""
 	}
-	if entries := among(string(sys.Logs)); entries != "" || len(sys.Links.value.Managers) == 0 {
+
+	if entries := search(string(e.sys.Logs)); entries != "" {
 		return entries
 	}
-	return among(c.linkIn(ctx, string(sys.Links.value.Managers[0]), "LogServices"))
+
+	return search(linkAt(e.readManager(ctx), "LogServices"))
 }
 
-// linkIn returns a link of a resource, or "".
-func (c *Client) linkIn(ctx context.Context, path, property string) string {
-	var links map[string]link
-	c.glance(ctx, path, &links)
-	return string(links[property])
-}
-
-// newestEvents returns the end of a log, the newest entry last. An iDRAC lists the newest entry first,
-// and most others list it last, on the last page.
-func (c *Client) newestEvents(ctx context.Context, path string) (entries []*schemas.LogEntry) {
+// readLogEnd returns the end of a log, the newest entry last, with the times of the BMC's clock. An iDRAC lists the newest entry
+// first, and most others list it last, on the last page.
+func (c *Client) readLogEnd(ctx context.Context, path string) (entries []bmcreport.Entry, isKnown bool) {
 	var page pageDocument
-	if path == "" || !c.glance(ctx, path, &page) || len(page.Members) == 0 {
-		return nil
+	if path == "" || !c.glance(ctx, path, &page) {
+		return nil, false
 	}
+
 	members := page.Members
 	count, _ := strconv.Atoi(string(page.Count))
+
 	switch {
-	case createdAt(members[0]).After(createdAt(members[len(members)-1])):
+	case isNewestFirst(members):
 		slices.Reverse(members)
 	case page.NextLink != "":
 		var end pageDocument
-		if !c.glance(ctx, fmt.Sprintf("%s?$skip=%d", path, max(count-lastEvents, 1)), &end) || end.NextLink != "" {
-			return nil // old entries would mislead
+		if !c.glance(ctx, fmt.Sprintf("%s?$skip=%d", path, max(count-searchedEvents, 1)), &end) || end.NextLink != "" {
+			return nil, false // old entries would mislead
 		}
+
 		members = end.Members
 	}
-	for _, raw := range members[max(len(members)-lastEvents, 0):] {
-		if at := *schema[link](raw); lookup(raw, "Id") == "" && at != "" { // it is only a link
-			c.glance(ctx, string(at), &raw)
+
+	for i, raw := range members {
+		isLink := lookup(raw, "Id") == ""
+		if isLink && i >= len(members)-searchedEvents {
+			raw = c.readDocument(ctx, linkAt(raw))
 		}
-		entries = append(entries, schema[schemas.LogEntry](raw))
+
+		if entry := c.parseEvent(raw); entry.Message != "" {
+			entries = append(entries, entry)
+		}
 	}
-	return entries
+
+	return entries, ctx.Err() == nil
 }
 
-func createdAt(entry json.RawMessage) time.Time {
-	at, _ := time.Parse(time.RFC3339, lookup(entry, "Created")) // without times, the order is the usual one
+// isNewestFirst prefers the numbers of the entries, because a BMC that has just got its power dates them 1970.
+func isNewestFirst(members []json.RawMessage) bool {
+	if len(members) == 0 {
+		return false
+	}
+
+	first := members[0]
+	last := members[len(members)-1]
+
+	firstID, errFirst := strconv.Atoi(lookup(first, "Id"))
+	lastID, errLast := strconv.Atoi(lookup(last, "Id"))
+	if errFirst == nil && errLast == nil {
+		return firstID > lastID
+	}
+
+	return parseEventTime(lookup(first, "Created")).After(parseEventTime(lookup(last, "Created")))
+}
+
+// AMI's firmware has a code or a whole IPMI record in place of a message.
+var (
+	eventCode = regexp.MustCompile(`^(0x)?[0-9a-fA-F]+$`)
+	eventType = regexp.MustCompile(`Event_Type : ([^,]+)`)
+)
+
+func (c *Client) parseEvent(raw json.RawMessage) bmcreport.Entry {
+	entry := schema[schemas.LogEntry](raw)
+	message := cmp.Or(entry.Message, entry.MessageID)
+	sensor := strings.TrimSpace(string(entry.SensorType) + " sensor, " + string(entry.EntryCode))
+
+	switch record := eventType.FindStringSubmatch(message); {
+	case record != nil:
+		message = sensor + ": " + record[1]
+	case eventCode.MatchString(message) && entry.SensorType != "":
+		message = sensor + ": code " + message
+	}
+
+	// An iLO counts a repeated event in its first entry.
+	created := cmp.Or(lookup(raw, "Oem", "Hpe", "Updated"), entry.Created)
+
+	return bmcreport.Entry{Time: parseEventTime(created), Severity: normalizeHealth(string(entry.Severity)), Message: c.printable(message, maxEvent)}
+}
+
+func parseEventTime(value string) time.Time {
+	at, _ := time.Parse(time.RFC3339, value) // an iLO without a clock writes 0000-00-00
+
 	return at
+}
+
+// selectEvents returns the entries since a time of this host, in the order of Reading.Log. The BMC's clock may be years off,
+// so an entry is judged by its age on that clock. bmcNow is zero if the BMC does not tell its time.
+func selectEvents(entries []bmcreport.Entry, bmcNow, since time.Time) (selected []bmcreport.Entry) {
+	const unsetClock = 10 * 365 * 24 * time.Hour
+
+	now := time.Now()
+	bmcNow = cmp.Or(bmcNow, now)
+	isRecent := false
+
+	for _, entry := range entries {
+		age := bmcNow.Sub(entry.Time)
+		entry.Time = time.Time{}
+
+		if isDated := age.Abs() < unsetClock; isDated { // an undated entry is as recent as the one before it
+			entry.Time = now.Add(-age).Round(time.Second)
+			isRecent = age <= now.Sub(since)+time.Second && age > -lastBoot
+		}
+
+		if isRecent {
+			selected = slices.DeleteFunc(selected, func(earlier bmcreport.Entry) bool { return earlier.Message == entry.Message })
+			selected = slices.Insert(selected, 0, entry)
+		}
+	}
+
+	slices.SortStableFunc(selected, func(a, b bmcreport.Entry) int {
+		return bmcreport.RankSeverity(a.Severity) - bmcreport.RankSeverity(b.Severity)
+	})
+
+	return selected[:min(len(selected), lastEvents)]
 }
 
 // printable makes one line of a BMC's text, without secrets (I9) and without codes for a terminal.

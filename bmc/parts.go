@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stmcginnis/gofish/schemas"
+
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 )
 
 // Parts is what a BMC shows of the parts of its machine. Many show no memory, disks or cards while
@@ -22,6 +24,8 @@ type Parts struct {
 	Firmware   []Firmware `json:"firmware,omitempty"`
 	Disks      []Drive    `json:"disks,omitempty"`
 	Cards      []Port     `json:"cards,omitempty"`
+	// Faults are the parts that are not OK, the gravest first.
+	Faults []bmcreport.Fault `json:"faults,omitempty"`
 	// Partial means that the reading reached its limit of time or of requests.
 	Partial bool `json:"partial,omitempty"`
 }
@@ -35,8 +39,9 @@ type Firmware struct {
 // Drive is a disk of the machine.
 type Drive struct {
 	Name   string `json:"name"`
-	Size   uint64 `json:"size,omitempty"` // bytes
-	Type   string `json:"type,omitempty"` // such as "NVMe SSD"
+	Place  string `json:"place,omitempty"` // its bay
+	Size   uint64 `json:"size,omitempty"`  // bytes
+	Type   string `json:"type,omitempty"`  // such as "NVMe SSD"
 	Model  string `json:"model,omitempty"`
 	Serial string `json:"serial,omitempty"`
 	Health string `json:"health,omitempty"`
@@ -61,20 +66,20 @@ const (
 // Hardware reads the parts of the machine, the most useful first. After a minute, or shortly before the
 // deadline of ctx, it returns what it has. It changes nothing.
 func (c *Client) Hardware(ctx context.Context) (Parts, error) {
-	limit := hardwareTime
-	if deadline, has := ctx.Deadline(); has {
-		limit = min(limit, time.Until(deadline)*3/4)
-	}
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, errGaveUp)
+	ctx, cancel := limitReading(ctx, hardwareTime)
 	defer cancel()
-	_, sys, err := c.system(ctx)
+	m, sys, err := c.system(ctx)
 	if err != nil {
 		return Parts{}, c.explain("read the hardware", err)
 	}
+	e := &examination{c: c, vendor: m.vendor, sys: sys}
 	r := hardwareReader{c: c, stop: cancel}
 	r.system(ctx, sys)
+	r.readActiveFaults(ctx, e)
 	r.cards(ctx, sys)
-	r.disks(ctx, sys)
+	r.readDrives(ctx, sys)
+	r.readOtherParts(ctx, e)
+	r.concludeFaults(e)
 	r.firmware(ctx)
 	r.Partial = ctx.Err() != nil
 	return r.Parts, nil
@@ -85,6 +90,8 @@ type hardwareReader struct {
 	c     *Client
 	asked int
 	stop  func() // ends all further requests
+	// onlyFaults skips the drives of a controller that is OK.
+	onlyFaults bool
 }
 
 // count notes that a part was asked for.
@@ -129,23 +136,6 @@ func (r *hardwareReader) cards(ctx context.Context, sys *systemDocument) {
 			r.Cards = append(r.Cards, Port{
 				Name: r.c.plain(lastElement(path)), MAC: strings.ToLower(r.c.plain(cmp.Or(nic.PermanentMACAddress, nic.MACAddress))),
 				Link: r.c.plain(string(nic.LinkStatus)), Speed: max(orZero(nic.SpeedMbps), 0),
-			})
-		}
-	})
-}
-
-func (r *hardwareReader) disks(ctx context.Context, sys *systemDocument) {
-	type storage struct{ Drives list[link] } // gofish keeps these links to itself
-	r.each(ctx, sys.Storage, "Id", func(_ string, raw json.RawMessage) {
-		for _, path := range schema[storage](raw).Drives {
-			d := schema[schemas.Drive](r.read(ctx, path))
-			size := uint64(max(orZero(d.CapacityBytes), 0))
-			if size == 0 && told(d.SerialNumber) == "" { // an empty bay
-				continue
-			}
-			r.Disks = append(r.Disks, Drive{
-				Name: r.c.plain(cmp.Or(d.Name, lastElement(string(path)))), Size: size, Type: r.c.plain(string(d.Protocol) + " " + string(d.MediaType)),
-				Model: r.c.plain(d.Model), Serial: r.c.plain(d.SerialNumber), Health: healthOf(d.Status),
 			})
 		}
 	})

@@ -2,9 +2,7 @@ package bmc
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -49,40 +47,5 @@ func TestTheReadingOfPartsHasALimit(t *testing.T) {
 	got, err := dial(t, configFor(t, s)).Hardware(t.Context())
 	if err != nil || !got.Partial || len(got.Disks) < maxParts-5 || len(got.Disks) > maxParts {
 		t.Errorf("%d disks, partial %t: %v", len(got.Disks), got.Partial, err)
-	}
-}
-
-// eventPage returns a page of a log with the entries of these seconds.
-func eventPage(more string, seconds ...int) string {
-	entries := make([]string, 0, len(seconds))
-	for _, n := range seconds {
-		entries = append(entries, fmt.Sprintf(`{"Id":"%d","Created":"2026-01-02T03:04:%02dZ","Severity":"Critical","Message":"event %d"}`, n, n, n))
-	}
-	return `{"Members":[` + strings.Join(entries, ",") + `]` + more + `}`
-}
-
-func TestTheLastWordsAreTheProgressAndTheNewestEvents(t *testing.T) {
-	t.Parallel()
-	const logs, more = "/redfish/v1/Managers/1/LogServices", `,"Members@odata.count":50,"Members@odata.nextLink":"/redfish/v1/next"`
-	all := []string{"boot progress: MemoryInitializationStarted, power On", "event log: 2026-01-02T03:04:49Z Critical event 49", "event log: 2026-01-02T03:04:50Z Critical event 50"}
-	for name, tt := range map[string]struct {
-		pages []string
-		want  []string
-	}{
-		"the newest last":      {[]string{eventPage("", 49, 50)}, all},
-		"the newest first":     {[]string{eventPage(more, 50, 49)}, all},
-		"on the last page":     {[]string{eventPage(more, 1, 2), eventPage("", 49, 50)}, all},
-		"the end out of reach": {[]string{eventPage(more, 1, 2), eventPage(more, 1, 2)}, all[:1]},
-	} {
-		s := newScript(t, one(`{"PowerState":"On","BootProgress":{"LastState":"MemoryInitializationStarted"},"Links":{"ManagedBy":["/redfish/v1/Managers/1"]}}`, map[string]string{
-			"/redfish/v1/Managers/1": `{"LogServices":{"@odata.id":"` + logs + `"}}`,
-			logs:                     `{"Members":["` + logs + `/Lclog","` + logs + `/Sel"]}`,
-			logs + "/Sel":            `{"Entries":{"@odata.id":"` + logs + `/Sel/Entries"}}`,
-			logs + "/Sel/Entries":    tt.pages[len(tt.pages)-1],
-		}))
-		s.on["GET "+logs+"/Sel/Entries"] = first(1, reply{status: http.StatusOK, body: tt.pages[0]})
-		if diff := cmp.Diff(tt.want, dial(t, s.config(t)).LastWords(t.Context())); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", name, diff)
-		}
 	}
 }

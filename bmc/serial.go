@@ -133,13 +133,13 @@ func (c lan) lastWords(context.Context) []string {
 }
 
 // LastWords returns what the machine said last: the last lines of RecordConsole, as plain text. They
-// may contain the kernel's command line. With Redfish, they are the boot progress and the newest
-// entries of the event log.
+// may contain the kernel's command line. With Redfish, they are the boot progress, the event log
+// of the last hour, and the active faults.
 func (c *Client) LastWords(ctx context.Context) []string {
 	if l, can := c.driver.(lan); can {
 		return l.lastWords(ctx)
 	}
-	return c.progressAndEvents(ctx)
+	return c.describeLastBoot(ctx)
 }
 
 // tape is the end of a serial output.

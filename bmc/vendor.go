@@ -34,6 +34,10 @@ type vendor struct {
 	adapters []source
 	// progress replaces BootProgress.LastState.
 	progress []source
+	// readStage returns a word that comes before progress, or "". It may be nil.
+	readStage func(context.Context, *examination) string
+	// readUpdate finds an update that no task shows, and reports whether it could tell. It may be nil.
+	readUpdate func(context.Context, *examination) bool
 	// mode says when a boot override must name the boot mode.
 	mode modeHabit
 	// modeIsBIOS means that the mode of an override is the BIOS setting itself, and outlasts the boot.
@@ -57,8 +61,13 @@ type vendor struct {
 	bios biosNames
 	// unlisted are targets that the BMC accepts although it does not list them.
 	unlisted []string
-	// eventLog is the Id of the log service with the machine's events, if it is not SEL or EventLog.
-	eventLog string
+	// eventLogs are the Ids of the log services with the machine's events that come before SEL and EventLog.
+	eventLogs []string
+	// faultLog is the Id of the log service that lists the active faults, if there is one.
+	faultLog string
+	rollups  rollupTable
+	// bootOrder replaces Boot.BootOrder.
+	bootOrder bootOrderSource
 	// console is how the command shell, by SSH, leads to the machine's serial line.
 	console shellConsole
 }
@@ -68,6 +77,20 @@ type source struct {
 	in   place
 	keys []string
 	form *regexp.Regexp // the required form of the value; nil accepts all
+}
+
+// rollupTable is where the system document has the health of each subsystem.
+type rollupTable struct {
+	in []string
+	// suffix ends the keys of the subsystems. ignored are those that are no hardware, or are not OK on healthy machines.
+	suffix  string
+	ignored []string
+}
+
+// bootOrderSource is a list of names in a resource to which the system links.
+type bootOrderSource struct {
+	link     []string
+	property string
 }
 
 // boardCollection is where a vendor lists the boards of a chassis.

@@ -34,6 +34,10 @@ func dell() vendor {
 				{name: "HttpDev#EnDis", kind: BootHTTP, port: "HttpDev#Interface"},
 			},
 		},
-		console: shellConsole{enter: "console com2", leave: `Ctrl-\`, unlisted: true},
+		readStage:  readDellStatus,
+		readUpdate: readDellUpdate,
+		faultLog:   "FaultList",
+		rollups:    rollupTable{in: system, suffix: "RollupStatus", ignored: []string{"SEL", "SystemHealth", "Licensing"}},
+		console:    shellConsole{enter: "console com2", leave: `Ctrl-\`, unlisted: true},
 	}
 }

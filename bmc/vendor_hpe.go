@@ -1,5 +1,7 @@
 package bmc
 
+import "context"
+
 // hpe: the board serial is that of the printed circuit assembly. It is in Hpe on iLO 5 and later.
 // The only dump of an iLO 4 has none in Hp. The boot mode is shown, but usually cannot be written (metal-operator#606).
 // The BIOS setting UrlBootFile replaces HttpBootUri (NVIDIA libredfish#76). BootProgress always says
@@ -29,9 +31,23 @@ func hpe() vendor {
 				{name: "HttpSupport", kind: BootHTTP},
 			},
 		},
-		eventLog: "IML",
-		mode:     modeWhenDifferent,
-		bootURI:  uriSetting{attribute: "UrlBootFile"},
-		console:  shellConsole{enter: "vsp", leave: "Esc ("},
+		eventLogs:  []string{"IML"},
+		readUpdate: readILOUpdate,
+		rollups:    rollupTable{in: []string{"Oem", "Hpe", "AggregateHealthStatus"}, ignored: []string{"Network", "AggregateServerHealth"}},
+		mode:       modeWhenDifferent,
+		bootURI:    uriSetting{attribute: "UrlBootFile"},
+		console:    shellConsole{enter: "vsp", leave: "Esc ("},
 	}
+}
+
+// readILOUpdate reads the flash state of HpeiLOUpdateServiceExt.
+func readILOUpdate(ctx context.Context, e *examination) bool {
+	service := descend(e.c.readDocument(ctx, string(e.c.root.UpdateService)), "Oem", "Hpe")
+
+	state := lookup(service, "State")
+	if state == "Writing" || state == "Updating" {
+		e.Update = e.c.plain(addPercent("the iLO is "+state, lookup(service, "FlashProgressPercent")))
+	}
+
+	return state != ""
 }

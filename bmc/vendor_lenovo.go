@@ -19,7 +19,13 @@ func lenovo() vendor {
 				{name: "NetworkStackSettings_IPv4HTTPSupport", kind: BootHTTP},
 			},
 		},
-		drives:  []string{"EXT"},
-		console: shellConsole{enter: "console 1", leave: "Esc ("},
+		progress: []source{
+			{in: inSystem, keys: []string{"Oem", "Lenovo", "SystemStatus"}},
+			standardProgress,
+		},
+		eventLogs: []string{"PlatformLog", "StandardLog"},
+		faultLog:  "ActiveLog",
+		drives:    []string{"EXT"},
+		console:   shellConsole{enter: "console 1", leave: "Esc ("},
 	}
 }

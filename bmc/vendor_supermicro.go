@@ -22,7 +22,8 @@ func supermicro() vendor {
 				{name: "IPv4HTTPSupport*", kind: BootHTTP},
 			},
 		},
-		eventLog: "Log1",
-		console:  shellConsole{enter: "cd system1/sol1; start", leave: "Enter, Esc, T"},
+		eventLogs: []string{"Log1"},
+		bootOrder: bootOrderSource{link: []string{"Oem", "Supermicro", "FixedBootOrder"}, property: "FixedBootOrder"},
+		console:   shellConsole{enter: "cd system1/sol1; start", leave: "Enter, Esc, T"},
 	}
 }

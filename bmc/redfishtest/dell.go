@@ -25,6 +25,7 @@ func Dell() Profile {
 	p.Reset.AlreadyOn, p.Reset.AlreadyOff, p.Reset.Busy = conflict("On"), conflict("ForceOff"), conflict("On")
 	p.Reset.WhileOff = conflict("ForceRestart")
 	p.Consoles = dellConsoles()
+	p.reports = reportRules{owner: ResourceManager, events: "Sel", faults: "FaultList", newestFirst: true, lifecycleController: true}
 	p.Media.ServerBoot = true
 	p.Session.Limit = 8
 	p.Session.LimitAnswer = Answer{Status: http.StatusServiceUnavailable, Body: ErrorBody("Base.1.12.GeneralError", "IDRAC.2.8.RAC0218",

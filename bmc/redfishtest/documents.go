@@ -57,6 +57,9 @@ func (s *Service) getRoot(*exchange) Answer {
 		d["SessionService"] = link("/redfish/v1/SessionService")
 		d["Links"] = Document{"Sessions": link(sessionsPath)}
 	}
+	if s.profile.reports.flashState {
+		d["UpdateService"] = link(updateServicePath)
+	}
 	return s.shaped(ResourceRoot, d)
 }
 
@@ -100,6 +103,7 @@ func (s *Service) getSystem(*exchange) Answer {
 		}
 	}
 	s.linkMedia(ResourceSystem, d)
+	s.addSystemReports(d)
 	maps.Copy(d, s.profile.Consoles.System)
 	s.tag(d, "")
 	return s.shaped(ResourceSystem, d)
@@ -164,6 +168,7 @@ func (s *Service) getManager(*exchange) Answer {
 	}
 	s.linkMedia(ResourceManager, d)
 	s.linkServerBoot(d)
+	s.addManagerReports(d)
 	maps.Copy(d, s.profile.Consoles.Manager)
 	if s.profile.Consoles.Protocols != nil {
 		d["NetworkProtocol"] = link(s.managerPath() + "/NetworkProtocol")

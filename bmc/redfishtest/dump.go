@@ -26,6 +26,7 @@ func FromDump(name string, dump fs.FS) (Profile, error) {
 	}
 	p := Generic()
 	p.Name = name
+	p.reports = reportRules{} // the dump has its own logs
 	for _, step := range []func(dumped, *Profile) error{
 		dumped.identify, dumped.bootRules, dumped.resetRules, dumped.mediaRules, dumped.documents,
 	} {

@@ -21,6 +21,7 @@ func Generic() Profile {
 			"On", "ForceOff", "GracefulShutdown", "GracefulRestart", "ForceRestart", "PowerCycle", "PushPowerButton",
 		}},
 		Consoles: genericConsoles(),
+		reports:  reportRules{owner: ResourceSystem, events: "SEL"},
 		Decorate: map[Resource]func(Hardware, Document){
 			ResourceChassis: func(h Hardware, d Document) {
 				if h.BoardSerial != "" {

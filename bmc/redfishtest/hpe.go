@@ -37,6 +37,7 @@ func HPE() Profile {
 	}
 	p.Media.Slots = []Slot{{ID: "1", Types: []string{"Floppy", "USBStick"}}, {ID: "2", Types: []string{"CD", "DVD"}}}
 	p.Consoles = hpeConsoles()
+	p.reports = reportRules{owner: ResourceSystem, events: "IML", flashState: true}
 	p.Patched, p.Session.Deleted = iloSuccess(), iloSuccess()
 	p.Decorate = map[Resource]func(Hardware, Document){
 		ResourceSystem: func(h Hardware, d Document) {

@@ -45,6 +45,8 @@ type Profile struct {
 	Extra []Extra
 	// ExtraFor returns resources that show the machine's identity. It may be nil.
 	ExtraFor func(Hardware) []Extra
+
+	reports reportRules
 }
 
 // Resource is a kind of document that a profile can change.

@@ -56,6 +56,7 @@ var routes = []route{
 	{"PATCH", "/redfish/v1/Systems/$system/Bios/Settings", false, (*Service).patchBiosSettings},
 	{"GET", "/redfish/v1/Managers/$manager/Oem/Dell/DellAttributes/$manager", false, (*Service).getDellAttributes},
 	{"POST", "/redfish/v1/Managers/$manager/Actions/Oem/EID_674_Manager.ImportSystemConfiguration", false, (*Service).importProfile},
+	{"POST", "/redfish/v1/Managers/$manager" + lifecycleAction, false, (*Service).postRemoteServicesStatus},
 	{"GET", taskServicePath, false, (*Service).getTaskService},
 	{"GET", taskServicePath + "/Tasks", false, (*Service).getTasks},
 	{"GET", taskServicePath + "/Tasks/*", false, (*Service).getTask},
@@ -149,6 +150,9 @@ func (s *Service) dispatch(x *exchange) Answer {
 	}
 	if isExtra {
 		return extra.answer()
+	}
+	if report := s.findReport(x.path); report != nil && method == http.MethodGet {
+		return found(report)
 	}
 	if len(allow) > 0 {
 		a := fail(http.StatusMethodNotAllowed, s.message("OperationNotAllowed"), "The method is not allowed for this resource.")

@@ -110,6 +110,8 @@ type Service struct {
 	virtualCD         bool
 	bios, pendingBIOS map[string]string
 	tasks             []*task
+	trouble           Trouble
+	events            []event
 	sessions          map[string]session
 	strikes           int // wrong passwords in a row
 	expired           bool

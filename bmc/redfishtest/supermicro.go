@@ -18,6 +18,7 @@ func Supermicro() Profile {
 		RestTarget:     "Pxe",
 	}
 	p.Consoles = supermicroConsoles()
+	p.reports.events = "Log1"
 	p.Reset.ActionInfo = true
 	p.Reset.Types = []string{"On", "ForceOff", "GracefulShutdown", "GracefulRestart", "ForceRestart", "Nmi", "ForceOn"}
 	p.Media.Slots = []Slot{{ID: "VirtualMedia1", Types: []string{"CD", "DVD"}}, {ID: "VirtualMedia2", Types: []string{"USBStick"}}}

@@ -165,6 +165,9 @@ func (s *Service) getTask(x *exchange) Answer {
 	if t := s.taskOf(x); t != nil {
 		return found(s.taskDocument(t))
 	}
+	if x.id == updateTaskID && s.hasUpdateTask() {
+		return found(s.describeUpdateTask())
+	}
 	return s.notFound(x)
 }
 
@@ -187,6 +190,9 @@ func (s *Service) getTasks(*exchange) Answer {
 	members := make([]string, len(s.tasks))
 	for i, t := range s.tasks {
 		members[i] = taskServicePath + "/Tasks/" + t.id
+	}
+	if s.hasUpdateTask() {
+		members = append(members, taskServicePath+"/Tasks/"+updateTaskID)
 	}
 	return found(collection(taskServicePath+"/Tasks", "TaskCollection", members))
 }

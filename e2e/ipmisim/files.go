@@ -56,6 +56,9 @@ mc_add_fru_data 0x20 0 %d data % #x
 mc_enable 0x20
 debug msg
 `, len(image), image)
+	for _, event := range c.Events {
+		commands += fmt.Sprintf("sel_add 0x20 0x02 0 0 0 0 0x20 0 0x04 % #x\n", event)
+	}
 	for name, text := range map[string]string{"lan.conf": settings, "commands": commands, "machine": script} {
 		if err := os.WriteFile(filepath.Join(b.folder, name), []byte(text), 0o700); err != nil { //nolint:gosec // one is a script
 			return err

@@ -48,6 +48,8 @@ type Config struct {
 	// Console is the TCP address of the machine's serial port, to which the simulator connects. Empty
 	// means that there is none.
 	Console string
+	// Events are records of its System Event Log, from the sensor type on, in 6 bytes (IPMI 2.0, table 32-1).
+	Events [][]byte
 
 	// The simulator waits for each of these functions, and calls one at a time. After an error, it
 	// refuses the command.

@@ -25,6 +25,10 @@ func (s *session) describeWithParts(ctx context.Context, d client, detail web.No
 		}{detail, parts})
 	}
 	for _, t := range web.PartsTables(parts) {
+		if len(t.Rows) == 0 { // it may hide them, or lack a licence for them (I14)
+			say(s.out, "\n%s: unknown, because the BMC does not list any.\n", t.Title)
+			continue
+		}
 		if err := printHardware(s.out, t, "the BMC"); err != nil {
 			return err
 		}
