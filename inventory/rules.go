@@ -235,7 +235,7 @@ var ruleInfos = []RuleInfo{
 	{RuleConfigImage, Error, "A machine config installs a Talos image that does not match talosVersion, schematicID and secureBoot."},
 	{RuleConfigKube, Error, "The node's Talos refuses a Kubernetes image of a machine config. A tag that differs from kubernetesVersion, a version skew between components, and an etcd that this Talos cannot start are warnings."},
 	{RuleConfigArgs, Error, "A machine config has kernel arguments that Talos rejects or ignores."},
-	{RuleConfigDisk, Error, "A machine config has no install disk, or one that differs from installDisk."},
+	{RuleConfigDisk, Error, "A machine config has no install disk, or one that differs from installDisk. A name such as /dev/sdb in machine.disks is a warning."},
 	{RuleConfigAddress, Warning, "A machine config does not contain the node's ip, leaves the node, etcd or the kubelet without an address, gives etcd or the kubelet a lower address than ip, disables the IPv6 that it uses, sends a worker to its control planes through a proxy, or a control plane cannot use its vip."},
 	{RuleConfigLink, Error, "A machine config uses a bond without defining it, or gives a link a name that Linux rejects. A bond without miimon is a warning."},
 	{RuleConfigSubnets, Error, "The node's ip is in the pod or service subnets of its cluster: the installed node would be unreachable."},

@@ -122,7 +122,7 @@ func printHardwareUsage(flags *flag.FlagSet) {
 	text.WriteString("Usage: fleetsim hardware EVENT {NODE... | --all}\n\nEvents:\n")
 
 	for _, event := range fleet.HardwareEvents() {
-		fmt.Fprintf(&text, "  %-14s%s\n", event.Name, event.Summary)
+		fmt.Fprintf(&text, "  %-18s%s\n", event.Name, event.Summary)
 	}
 
 	_, _ = fmt.Fprintf(flags.Output(), "%s\nFlags:\n", &text) // like the lines of PrintDefaults

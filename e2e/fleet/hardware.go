@@ -28,6 +28,16 @@ const (
 	NICSwap     = "nic-swap"
 	BoardSwap   = "board-swap"
 	ServerSwap  = "server-swap"
+
+	Reset          = "reset"
+	DIMMFault      = "dimm-fault"
+	DIMMSwap       = "dimm-swap"
+	UpdateStaging  = "update-staging"
+	UpdateEnd      = "update-end"
+	DataDiskFault  = "data-disk-fault"
+	DataDiskRepair = "data-disk-repair"
+	MirrorOutage   = "mirror-outage"
+	MirrorRecovery = "mirror-recovery"
 )
 
 // HardwareEvents lists what Undergo accepts.
@@ -42,6 +52,15 @@ func HardwareEvents() []HardwareEvent {
 		{NICSwap, "the server is off, and its first NIC has another MAC", swapNIC},
 		{BoardSwap, "the server is off, and has another board serial, UUID and MACs", swapBoard},
 		{ServerSwap, "a new server with empty disks is off, and has the old BMC address", swapServer},
+		{Reset, "a server that is on crashes, and boots through its firmware", resetServer},
+		{DIMMFault, "the BMC reports a failed DIMM, and each further POST stops at it", failDIMM},
+		{DIMMSwap, "the server is off, and has a new DIMM", swapDIMM},
+		{UpdateStaging, "the next POST runs a BIOS update, which lasts until update-end", stageUpdate},
+		{UpdateEnd, "the BIOS update ends, and the POST goes on", endUpdate},
+		{DataDiskFault, "the BMC reports a dead drive, and no further boot can mount machine.disks", failDataDisks},
+		{DataDiskRepair, "that drive works again", repairDataDisks},
+		{MirrorOutage, "a new installation cannot pull the images of etcd and the kubelet", loseMirror},
+		{MirrorRecovery, "it can pull them again", regainMirror},
 	}
 }
 

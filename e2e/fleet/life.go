@@ -43,6 +43,9 @@ func (m *Machine) power(at redfishtest.Progress, live func(context.Context)) boo
 func (m *Machine) PowerOff(context.Context) error {
 	ran := m.Runs()
 	if m.unplug() {
+		if m.bmc.Trouble().Update != "" {
+			m.troubles.cutUpdates.Add(1)
+		}
 		m.ledger.switched(false)
 		m.ledger.harmed(Harm{Ran: ran})
 	}
@@ -95,7 +98,7 @@ func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bo
 	if m.post.pass(ctx, m.fleet.config.Delays.POST.Draw(delays)) != nil {
 		return false
 	}
-	if m.broken.pass(ctx, 0) != nil {
+	if m.runStagedUpdate(ctx) != nil || m.broken.pass(ctx, 0) != nil {
 		return false
 	}
 	m.progress.Store(int32(redfishtest.InFirmware))

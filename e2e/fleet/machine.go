@@ -34,6 +34,8 @@ type Machine struct {
 	NoBMC bool
 	// Asset is the chassis' asset tag, which only the firmware reports.
 	Asset string
+	// BIOSVersion is what Talos reports.
+	BIOSVersion string
 	// NetworkFirst makes the machine boot from the network even without an override.
 	NetworkFirst bool
 	// OtherSystemFirst makes the firmware prefer a disk of AddOtherSystem to Talos, which never writes the boot order.
@@ -116,7 +118,8 @@ type Machine struct {
 	installers                        atomic.Int32
 	beforeAnswer                      atomic.Pointer[func(talosnode.ApplyRequest)]
 	// broken is closed from a Breakdown until the board is swapped.
-	broken gate
+	broken   gate
+	troubles troubles
 	// kubernetes is that of its cluster, and apiServerConfig the config with which its API server has last started.
 	kubernetes      atomic.Pointer[kubernetes]
 	apiServerConfig atomic.Pointer[config.Provider]

@@ -59,6 +59,11 @@ type Config struct {
 	OnWipe func(how Wipe, lost []Partition)
 	// WriteZeroes, if set, is called when half of a device is overwritten. It may take its time, or fail the wipe.
 	WriteZeroes func(ctx context.Context, device string) error
+	// DiskError and MirrorError, if set, are asked at each attempt to mount a disk of machine.disks, and to pull the image of a service.
+	DiskError   func(device string) error
+	MirrorError func() error
+	// BIOSVersion is reported since Talos 1.14.
+	BIOSVersion string
 	// PullEtcd, if set, returns when the image of etcd has arrived. A control plane calls it at each
 	// boot.
 	PullEtcd func(context.Context) error
@@ -153,6 +158,8 @@ type Faults struct {
 	// PullFails means that the installer image cannot be pulled. An installation retries forever,
 	// up to 1.12 behind a closed port. An upgrade is refused.
 	PullFails bool
+	// PullTimeout, if set, replaces the 20 minutes after which etcd and the kubelet give their image up.
+	PullTimeout time.Duration
 	// NoTime means that the configured node does not reach its time server. etcd and the kubelet
 	// wait for it.
 	NoTime bool

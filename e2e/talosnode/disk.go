@@ -37,6 +37,8 @@ type DiskState struct {
 	MachineConfig []byte
 	// EtcdMember is the ID of the member whose data is in the partition ETCD or EPHEMERAL, or 0.
 	EtcdMember uint64
+	// LacksImages means that a new installation has not pulled the images of etcd and the kubelet yet.
+	LacksImages bool
 	// HostFiles are the paths of files that workloads or machine.files have written to EPHEMERAL.
 	HostFiles []string
 	// Meta holds the values of the partition META by tag.

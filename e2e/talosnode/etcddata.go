@@ -22,6 +22,12 @@ func (s *system) pullEtcd() bool {
 	if pull := s.node.cfg.PullEtcd; pull != nil && pull(s.life) != nil {
 		return false
 	}
+	s.mu.Lock()
+	image := s.etcdImage()
+	s.mu.Unlock()
+	if !s.pullServiceImage("etcd", image) {
+		return false
+	}
 	asked := false
 	s.advance(func(p *progress) { asked, p.etcdPulls = p.bootstrapAsked, p.bootstrapAsked })
 	if asked {

@@ -109,7 +109,7 @@ func (n *Node) installOnce(how ending) error {
 		*s = DiskState{
 			Device: device, Version: version, Schematic: schematic, MachineConfig: how.data, Meta: s.Meta, Volume: newUUID(),
 			Cmdline: installedCmdline(version, install.extraArgs), Others: s.Others, Remnants: s.Remnants, EtcdMember: s.EtcdMember,
-			WithoutImageArgs: n.cfg.dropsImageArgs(how.config),
+			WithoutImageArgs: n.cfg.dropsImageArgs(how.config), LacksImages: true,
 		}
 		s.Provision(devices, how.config)
 		return lost

@@ -49,6 +49,7 @@ func TestNodeInstallsItselfAndBootsItsDisk(t *testing.T) {
 				t.Error("the installation has no partition of its own")
 			}
 			got.Cmdline, got.Volume = "", ""
+			got.LacksImages = false // its first boot pulls them
 			want := talosnode.DiskState{Device: "/dev/vda", Version: "v1.13.9", Schematic: schematic, MachineConfig: config}
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("disk (-want +got):\n%s", diff)

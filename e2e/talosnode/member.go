@@ -111,7 +111,7 @@ func (s *system) memberID() uint64 {
 // bootSequence runs after the port has opened, until the machine is running and ready. On a control
 // plane, etcd waits for a bootstrap or joins. The kubelet registers when there is a control plane.
 func (s *system) bootSequence() {
-	if s.active() == nil || s.installs || !s.writeUserFiles() || !s.waitUntil(s.hasTime) {
+	if s.active() == nil || s.installs || !s.mountUserDisks() || !s.writeUserFiles() || !s.waitUntil(s.hasTime) {
 		return
 	}
 	if s.self.controlPlane && !s.startEtcd() {
@@ -120,6 +120,12 @@ func (s *system) bootSequence() {
 	canStart := func() bool { return s.wanted().Kubelet != "" && s.cluster.healthy() }
 	if s.node.cfg.Faults.KubeletCrash != "" || !s.waitUntil(canStart) || clock.Sleep(s.life, s.node.cfg.ReadyTime) != nil {
 		return
+	}
+	if !s.pullServiceImage("kubelet", s.wanted().Kubelet) {
+		return
+	}
+	if s.disk().LacksImages {
+		s.note(s.node.cfg.Disk.Update(func(d *DiskState) { d.LacksImages = false }))
 	}
 	s.startKubelet()
 	if s.node.cfg.Lags.StaticPod == 0 {

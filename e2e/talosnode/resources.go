@@ -184,6 +184,9 @@ func (s *system) hardwareResources() []resource.Resource {
 		SerialNumber: s.node.cfg.Serial,
 		UUID:         s.node.cfg.UUID,
 	}
+	if minor, _ := minorOf(s.version); minor >= 14 {
+		system.TypedSpec().BIOSVersion = s.node.cfg.BIOSVersion
+	}
 	all := append(make([]resource.Resource, 0, 1+len(s.devices)), system)
 	for _, d := range s.blockDevices() {
 		all = append(all, d.resource())

@@ -40,6 +40,8 @@ func (s *system) services() []service {
 	if startsControlPlane {
 		etcd := service{"etcd", statePreparing, "Running pre state"}
 		switch {
+		case s.progress.pulling.id == "etcd":
+			etcd = s.progress.pulling
 		case s.progress.etcdRemoved:
 			etcd = etcd.orCrashed(removedMember)
 		case s.progress.etcd && s.progress.etcdSick:
@@ -56,6 +58,9 @@ func (s *system) services() []service {
 	kubelet := up("kubelet")
 	if s.config != nil && !s.progress.kubelet {
 		kubelet = service{"kubelet", stateWaiting, `Waiting for service "cri" to be "up", time sync, network`}
+	}
+	if s.progress.pulling.id == "kubelet" {
+		kubelet = s.progress.pulling
 	}
 	if s.config != nil {
 		kubelet = kubelet.orCrashed(flagError(s.config.K8sKubeletConfig().ExtraArgs()))

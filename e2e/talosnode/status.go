@@ -27,6 +27,8 @@ type progress struct {
 	// etcdPulls means that the image of etcd has not arrived, and bootstrapAsked that a bootstrap
 	// waits for it.
 	etcdPulls, bootstrapAsked bool
+	// pulling is the service that cannot pull its image, or the zero service.
+	pulling service
 	// etcdRemoved means that the member was removed while it ran, and etcdSick that it runs without its
 	// peers. etcdWasHealthy means that it has been healthy since its start.
 	etcdRemoved, etcdSick, etcdWasHealthy bool

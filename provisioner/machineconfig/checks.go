@@ -29,7 +29,7 @@ var checks = []func(*checker){
 	(*checker).machineType, (*checker).hostname, (*checker).installDisk, (*checker).inventoryDisk, (*checker).image, (*checker).imageVersions,
 	(*checker).kernelArgs, (*checker).twoDeliveries, (*checker).network, (*checker).overlap, (*checker).authority,
 	(*checker).createdFiles, (*checker).firewall, (*checker).addressFilters, (*checker).tpm, (*checker).podSecurity,
-	(*checker).nodeRestriction, (*checker).mirrorDisks, (*checker).checkFlags, (*checker).dependencies, (*checker).disabledIPv6,
+	(*checker).nodeRestriction, (*checker).mirrorDisks, (*checker).checkDataDiskNames, (*checker).checkFlags, (*checker).dependencies, (*checker).disabledIPv6,
 	(*checker).checkProxiedEndpoint, (*checker).checkLabelFlag, (*checker).checkNodeAddress,
 	(*checker).checkAnonymousAccess, (*checker).checkAnonymousConditions, (*checker).checkIgnoredAuthentication, (*checker).checkAuditPolicy, (*checker).checkRunningDocuments,
 }

@@ -28,7 +28,8 @@ type late struct {
 	ipv6          ipv6Use
 	sections      sections
 	proxy         proxyUse
-	hasManifests  bool // inline ones
+	hasManifests  bool     // inline ones
+	dataDisks     []string // the devices of machine.disks
 }
 
 func (l *late) read(kind string, d *yaml.Node) {
@@ -39,6 +40,9 @@ func (l *late) read(kind string, d *yaml.Node) {
 		case op == "create" && !mayCreate(scalar(file, "path")):
 			l.misplaced = append(l.misplaced, i+1)
 		}
+	}
+	for _, disk := range at(mainKind, "machine.disks").in(kind, d) {
+		l.dataDisks = append(l.dataDisks, scalar(disk, "device"))
 	}
 	l.firewall.read(kind, d)
 	l.node.read(kind, d)

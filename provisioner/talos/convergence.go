@@ -74,7 +74,7 @@ const (
 
 // readConvergence finds out whether Talos has carried out its config. The status must have been read.
 func (r *Running) readConvergence(ctx context.Context, c *session) error {
-	return errors.Join(r.readControllers(ctx, c), r.readBootTasks(ctx, c), r.readDiagnostics(ctx, c))
+	return errors.Join(r.readControllers(ctx, c), r.readBootTasks(ctx, c), r.readFailedVolumes(ctx, c), r.readDiagnostics(ctx, c))
 }
 
 func (r *Running) readControllers(ctx context.Context, c *session) error {
@@ -155,6 +155,8 @@ func (r *Running) readBootTasks(ctx context.Context, c *session) error {
 	if task, message := parseBootLog(log); task != "" {
 		message = redactorFor(ctx, c, "").clean(errorList.ReplaceAllString(message, ""))
 		r.Failures = append(r.Failures, Failure{Source: task, BootTask: true, Attempts: 1, Message: condense(message)})
+	} else {
+		r.Stall.Task = findUnfinishedTask(log)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
+	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -47,16 +48,39 @@ func etcdPrepares(ctx context.Context, c *session) (bool, error) {
 }
 
 func hasEtcdImage(ctx context.Context, c *session) (bool, error) {
-	spec, err := safe.StateGetByID[*etcd.Spec](ctx, c.COSI, etcd.SpecID)
+	image, err := readServiceImage(ctx, c, "etcd")
 	if err != nil {
 		return false, err
 	}
+	return hasSystemImage(ctx, c, image)
+}
+
+// readServiceImage is for etcd and the kubelet.
+func readServiceImage(ctx context.Context, c *session, service string) (string, error) {
+	if service == string(Kubelet) {
+		spec, err := safe.StateGetByID[*k8s.KubeletSpec](ctx, c.COSI, k8s.KubeletID)
+		if err != nil {
+			return "", err
+		}
+
+		return spec.TypedSpec().Image, nil
+	}
+
+	spec, err := safe.StateGetByID[*etcd.Spec](ctx, c.COSI, etcd.SpecID)
+	if err != nil {
+		return "", err
+	}
+
+	return spec.TypedSpec().Image, nil
+}
+
+func hasSystemImage(ctx context.Context, c *session, image string) (bool, error) {
 	names, err := namesIn(c.ImageClient.List(ctx, &machine.ImageServiceListRequest{Containerd: systemImages()}))
 	if status.Code(err) == codes.Unimplemented {
 		//nolint:staticcheck // Talos 1.12 and older have no other call
 		names, err = namesIn(c.MachineClient.ImageList(ctx, &machine.ImageListRequest{Namespace: systemImages().GetNamespace()}))
 	}
-	return slices.ContainsFunc(names, func(name string) bool { return isImage(name, spec.TypedSpec().Image) }), err
+	return slices.ContainsFunc(names, func(name string) bool { return isImage(name, image) }), err
 }
 
 // isImage reports whether containerd stores a reference under this name. It adds the default

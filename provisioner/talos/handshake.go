@@ -84,7 +84,7 @@ func dialError(address string, err error) error {
 	var dns *net.DNSError
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%s: port %s refused: the node is still booting or installing, or it was told to halt because Talos is on its disk (talos.halt_if_installed): %w", host, port, err)
+		return fmt.Errorf("%s: port %s refused: no Talos API runs there: %w", host, port, err)
 	case errors.As(err, &dns):
 		return fmt.Errorf("looking up %s: the name does not resolve, use the node's IP address: %w", host, err)
 	case errors.Is(err, context.Canceled):

@@ -12,6 +12,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
+	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
@@ -64,7 +65,7 @@ func (r *Running) read(ctx context.Context, c *session) error {
 			r.SystemDisk, err = readSystemDisk(ctx, c)
 			return err
 		},
-		r.readSystemVolume,
+		r.readSystemVolume, r.readModel,
 		func(ctx context.Context, c *session) error { return readIdentity(ctx, c, &r.Facts) },
 		r.readHostname, r.readInstall, r.readSchematic, r.readRole, r.readBootID, r.readKubernetes, r.readStaticPods, r.readLimits,
 		func(ctx context.Context, c *session) error {
@@ -110,6 +111,18 @@ func describeTimeServers(ctx context.Context, c *session) string {
 		return ""
 	}
 	return " with " + strings.Join(status.TypedSpec().NTPServers, " or ")
+}
+
+func (r *Running) readModel(ctx context.Context, c *session) error {
+	system, err := safe.StateGetByID[*hardware.SystemInformation](ctx, c.COSI, hardware.SystemInformationID)
+	if err != nil {
+		return unlessAbsent("the system information", err)
+	}
+
+	r.Model = condense(printable(system.TypedSpec().ProductName))
+	r.BIOSVersion = condense(printable(system.TypedSpec().BIOSVersion))
+
+	return nil
 }
 
 func (r *Running) readHostname(ctx context.Context, c *session) error {

@@ -127,7 +127,7 @@ func TestProbeSaysWhatItSawInsteadOfANode(t *testing.T) {
 		start func(*testing.T) int // returns the port
 		want  string
 	}{
-		{"closed port", func(*testing.T) int { return closedPort }, "refused: the node is still booting or installing"},
+		{"closed port", func(*testing.T) int { return closedPort }, "refused: no Talos API"},
 		{"listener that never answers", silentListener, "accepts connections"},
 		{"listener that hangs up", hangUp, "during the TLS handshake"},
 		{"server without TLS", plainHTTP, "TLS: this is not Talos"},

@@ -69,17 +69,24 @@ func (a Admin) pull(ctx context.Context, host, image string, where *common.Conta
 // error until its own timeout, and only logs it meanwhile (Pull in internal/pkg/containers/image/image.go).
 func (a Admin) readPullError(ctx context.Context, host, image string) (cause string) {
 	_ = a.call(ctx, host, func(ctx context.Context, c *session) error { // the timeout is reported without it
-		err := readDmesg(ctx, c, host, func(piece string) {
-			for line := range strings.Lines(piece) {
-				if _, logged, retries := strings.Cut(line, "retrying error: "); retries && strings.Contains(logged, image) {
-					cause = strings.TrimSpace(logged)
-				}
-			}
-		})
-		cause = trimImage(withoutCredentials(redactorFor(ctx, c, image).clean(cause)), image)
+		logged, err := readRetriedError(ctx, c, host, image)
+		cause = trimImage(withoutCredentials(redactorFor(ctx, c, image).clean(logged)), image)
 		return err
 	})
 	return cause
+}
+
+// readRetriedError returns the line as Talos has logged it, so it may quote the config (I9).
+func readRetriedError(ctx context.Context, c *session, host, image string) (last string, err error) {
+	err = readDmesg(ctx, c, host, func(piece string) {
+		for line := range strings.Lines(piece) {
+			if _, logged, retries := strings.Cut(line, "retrying error: "); retries && strings.Contains(logged, image) {
+				last = strings.TrimSpace(logged)
+			}
+		}
+	})
+
+	return last, err
 }
 
 // pullImage returns the name that the image has on the node.

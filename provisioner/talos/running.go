@@ -3,6 +3,7 @@ package talos
 import (
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/machinestatus"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 
@@ -66,6 +67,10 @@ type Running struct {
 	// Failures are the controllers and boot tasks that fail now, and Diagnostics the warnings of Talos' own checks.
 	Failures    []Failure
 	Diagnostics []Diagnostic
+	// Stall has what holds up its boot.
+	Stall machinestatus.Stall
+	// Model and BIOSVersion are from SMBIOS. Talos reports the version since 1.14.
+	Model, BIOSVersion string
 	// EtcdQuota is the largest size of a control plane's etcd database in bytes, or 0 if it is unknown or unlimited.
 	EtcdQuota int64
 	// Certificates are that of the talosconfig, and on a control plane the cluster's CAs.

@@ -48,7 +48,7 @@ func listServices(ctx context.Context, c *session) (services []Service, crashes 
 					return log
 				})
 			}
-			message = redact.clean(message)
+			message = redact.cleanKeepingImage(message)
 			crashes = append(crashes, Crash{Service: s.GetId(), Message: message})
 		}
 		health := s.GetHealth()
@@ -65,6 +65,7 @@ func listServices(ctx context.Context, c *session) (services []Service, crashes 
 func (r *Running) readServices(ctx context.Context, c *session) error {
 	services, crashes, err := listServices(ctx, c)
 	r.Crashes = crashes
+	r.Stall.Pull = findFailedPull(ctx, c, r.Host, services)
 	for _, s := range services {
 		switch s.ID {
 		case "etcd":

@@ -33,6 +33,9 @@ func (a Admin) Vitals(ctx context.Context, host string, identified func(identity
 		if err == nil && !identified(v.Facts) {
 			err = readIdentity(ctx, c, &v.Facts)
 		}
+		if err == nil && !v.ControlPlane() && !v.Ready {
+			_ = v.readServices(ctx, c) // they only explain what the status says
+		}
 		if err != nil || !v.ControlPlane() {
 			return err
 		}
