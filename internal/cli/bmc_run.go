@@ -217,6 +217,9 @@ func describe(m *outofband.Machine) []string {
 	} else if m.Unproven {
 		lines = append(lines, "  UNPROVEN: this outlet may feed another machine; check the cabling")
 	}
+	if m.Update != "" {
+		lines = append(lines, "  UPDATING: "+m.Update+"; a power cut can ruin the mainboard")
+	}
 	if m.Runs != "" {
 		lines = append(lines, "  runs "+m.Runs)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -117,7 +118,13 @@ func powerOff(ctx context.Context, n *node) (transition, error) {
 	if err := n.permitCycle(ctx); err != nil {
 		return transition{}, n.disarm(ctx, err)
 	}
-	if err := n.session.PowerOff(ctx, n.permit); err != nil {
+	err := n.session.PowerOff(ctx, n.permit)
+	if running, isUpdate := errors.AsType[*power.UpdateError](err); isUpdate { // it has begun since the node was armed
+		_ = n.disarm(ctx, err) // it returns that error
+
+		return awaitUpdate(ctx, n, running)
+	}
+	if err != nil {
 		return transition{}, n.powerBackOn(ctx, err) // the machine may be off in spite of the error
 	}
 	n.noteOff()

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machines"
@@ -26,6 +27,8 @@ type bootCheck struct {
 
 	skipped  bool // the BMC could have been asked, and was not
 	findings []bmc.Finding
+	// faults is for a node that does not boot. Otherwise the findings have them.
+	faults string
 }
 
 // identify is the observation.Identify of a plan.
@@ -46,13 +49,20 @@ func (b *bootCheck) ask(ctx context.Context, n inventory.Node, boots func(bmc.Id
 			b.findings = checker.CheckBoot(ctx, bootKind(n), n.SecureBoot)
 		}
 	}
+	b.faults = s.ExamineBriefly(ctx, bmcreport.TopicFaults).DescribeFaults() // a healthy machine costs no request
 	return s.Identity, s.Close(ctx)
 }
 
 // apply stops a node whose boot is certain to fail, and adds the other findings as warnings.
 func (checks bootChecks) apply(ctx context.Context, p PlanNode) PlanNode {
 	b := checks[p.node.ID()]
-	if b == nil || p.Action != ActionInstall {
+	if b == nil {
+		return p
+	}
+	if p.Action != ActionInstall {
+		if b.faults != "" {
+			p.Warnings = append(p.Warnings, b.faults+"; "+bmcreport.Remedy)
+		}
 		return p
 	}
 	if b.skipped {

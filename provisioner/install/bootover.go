@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,11 +19,13 @@ import (
 // An installed node can boot from the network over its installation. Talos finds its config on the
 // disk and uses it with the booted version. It does not change the disk.
 
+const haltArgument = "talos.halt_if_installed"
+
 // harmful are the kernel arguments with which such a boot would lose the node's data or would not
 // come up.
 var harmful = []struct{ prefix, why string }{
 	{"talos.experimental.wipe=", "wipes its disk"},
-	{"talos.halt_if_installed", "makes Talos halt if it finds an installation"},
+	{haltArgument, "makes Talos halt if it finds an installation"},
 	{httpboot.ConfigArg, "gives it another config"},
 }
 
@@ -39,11 +42,7 @@ func (c *Controller) MayBootOver(n inventory.Node) error {
 	if err != nil {
 		return fmt.Errorf("its kernel arguments: %w", err)
 	}
-	given := strings.Fields(args)
-	if n.Schematic != nil {
-		given = append(given, n.Schematic.Customization.ExtraKernelArgs...)
-	}
-	for _, arg := range given {
+	for _, arg := range addSchematicArguments(args, n) {
 		for _, h := range harmful {
 			if strings.HasPrefix(arg, h.prefix) {
 				return fmt.Errorf("its kernel argument %s %s", arg, h.why)
@@ -51,6 +50,22 @@ func (c *Controller) MayBootOver(n inventory.Node) error {
 		}
 	}
 	return nil
+}
+
+func addSchematicArguments(args string, n inventory.Node) []string {
+	given := strings.Fields(args)
+	if n.Schematic != nil {
+		given = append(given, n.Schematic.Customization.ExtraKernelArgs...)
+	}
+
+	return given
+}
+
+// haltsIfInstalled reports whether the network boot of a node stops at a Talos on its disk (siderolabs/talos#9232).
+func haltsIfInstalled(n inventory.Node) bool {
+	args, _ := n.BootCommandLine() // the plan has refused what it cannot build
+
+	return slices.ContainsFunc(addSchematicArguments(args, n), func(arg string) bool { return strings.HasPrefix(arg, haltArgument) })
 }
 
 // BootOver boots an installed node once from the network, over its installation, with the version

@@ -227,17 +227,9 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 	}
 	for _, host := range c.hostsOf(ctx, observer, inventoried) {
 		running := c.adminOf(inventoried).Inspect(ctx, host)
-		if !running.Reached {
-			continue
+		if running.Reached {
+			return askReachedEtcd(ctx, c.adminOf(inventoried), inventoried, host, running, fresh)
 		}
-		if running.Etcd.Waiting {
-			return false, mayHaveData(ctx, c.adminOf(inventoried), name, host, fresh)
-		}
-		members, err := c.adminOf(inventoried).EtcdMembers(ctx, host)
-		if err == nil && len(members) > 0 {
-			return true, ""
-		}
-		return false, notWaiting(inventoried, running)
 	}
 	if stale {
 		return false, ""
@@ -247,6 +239,23 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 		doubt += "; its installation is unfinished, so include it with " + advice.Install.Of(inventoried.Cluster).Inline()
 	}
 	return false, doubt
+}
+
+// askReachedEtcd is askEtcd for a control plane that responds.
+func askReachedEtcd(ctx context.Context, admin wholeAdmin, n inventory.Node, host string, running talos.Running, fresh bool) (member bool, doubt string) {
+	if running.Stall.HasCause() && running.Etcd.State != "Running" {
+		return false, fmt.Sprintf("on control plane %s, %s", n.Name, running.Stall.Describe())
+	}
+	if running.Etcd.Waiting {
+		return false, mayHaveData(ctx, admin, n.Name, host, fresh)
+	}
+
+	members, err := admin.EtcdMembers(ctx, host)
+	if err == nil && len(members) > 0 {
+		return true, ""
+	}
+
+	return false, notWaiting(n, running)
 }
 
 // notWaiting says why the etcd of a control plane neither waits for a bootstrap nor has members.

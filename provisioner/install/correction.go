@@ -22,7 +22,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// correction is a changed machine config for a node that has never been Ready.
+// correction is a changed machine config for a node that has never been Ready. Without changes, it is only a reboot.
 type correction struct {
 	config  machineconfig.Config
 	changes string
@@ -127,8 +127,9 @@ func planCorrection(ctx context.Context, c *Controller, p PlanNode, found drift.
 	if changesImages {
 		changes = append(changes, "the images of Kubernetes changed")
 	}
+	stall := p.configured.Running.Stall
 	if len(changes) == 0 {
-		return p
+		return planRetry(p)
 	}
 	links, err := c.readLinks(ctx, p.configured)
 	if err != nil {
@@ -141,6 +142,9 @@ func planCorrection(ctx context.Context, c *Controller, p PlanNode, found drift.
 	}
 	p.Warnings = append(p.Warnings, fit.warnings...)
 	p.correction = &correction{config: fit.config, changes: strings.Join(changes, ", "), reboots: found.NeedsReboot()}
+	if stall.HasCause() { // Talos reads its mirrors and volumes anew at a boot
+		p.correction.reboots = true
+	}
 	if found.RestartsAPI || changesImages { // a kubelet that has never reached the API server can keep the old static pods for minutes
 		p.correction.reboots = runsFromDisk(p.configured.Running)
 	}
@@ -149,6 +153,20 @@ func planCorrection(ctx context.Context, c *Controller, p PlanNode, found drift.
 	if p.correction.reboots {
 		p.Reason += "; it reboots for that"
 	}
+	return p
+}
+
+// planRetry reboots a node whose service has given up its image, because Talos would only try again after 70 minutes.
+func planRetry(p PlanNode) PlanNode {
+	pull := p.configured.Running.Stall.Pull
+	if !pull.GaveUp {
+		return p
+	}
+
+	p.correction = &correction{config: p.config, reboots: true}
+	p.state = Configured
+	p.Reason = "has never been Ready, and reboots to pull " + pull.Image + " again"
+
 	return p
 }
 
@@ -190,6 +208,9 @@ func sendCorrection(ctx context.Context, n *node, host string, running talos.Run
 	}
 	if err := permitChange(ctx, n); err != nil {
 		return err
+	}
+	if planned.changes == "" {
+		return rebootNewNode(ctx, n, host, running, "rebooting it, so that Talos pulls its images again")
 	}
 	mode := talos.ApplyNow
 	if planned.reboots {

@@ -31,7 +31,7 @@ const (
 	CauseBMCLicence        Cause = "BMC licence"                   // the BMC needs a license for Redfish, as Supermicro X10 and X11 boards do
 	CauseCannotBoot        Cause = "cannot boot"                   // the BMC reports a BIOS setting, a boot mode or a Secure Boot state with which the boot cannot work, or it has no boot override
 	CauseOverrideNotKept   Cause = "override not kept"             // the one-time boot was set, but reading it back showed another value. Some BMCs need a license for it
-	CausePower             Cause = "power"                         // the machine did not reach the power state before the timeout. Some machines ignore the power button
+	CausePower             Cause = "power"                         // the machine did not reach the power state before the timeout. Some machines ignore the power button. Or a firmware update has not ended, so its power was not cut
 	CauseNoDHCP            Cause = "no DHCP seen"                  // no DHCP request of this machine arrived after its power-on. Its screen shows PXE-E51 or PXE-E61. A machine in another subnet needs a relay
 	CauseNoAddress         Cause = "no address left"               // the machine requested an address, and the DHCP server had none. The message names the range or the reserved address
 	CauseNoScript          Cause = "iPXE never asked"              // the machine sent DHCP requests, but none for a boot script. The message has its last packet. The reason is another DHCP server (PXE-E53, E16, E99), blocked TFTP (E18, E32), Secure Boot, or a link that was lost when iPXE started

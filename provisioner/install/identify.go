@@ -2,9 +2,11 @@ package install
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -23,6 +25,9 @@ func identify(ctx context.Context, n *node) (transition, error) {
 	}
 	if n.manual {
 		return transition{State: Identified, Message: "has no BMC; its machine must report the " + string(n.snapshot().IdentifiedBy) + " from the inventory"}, nil
+	}
+	if running, isUpdate := errors.AsType[*power.UpdateError](n.session.RefuseUpdate(ctx)); isUpdate {
+		return awaitUpdate(ctx, n, running)
 	}
 	id := n.session.Identity
 	return transition{State: Identified, Message: fmt.Sprintf("%s %s, by %s", id.Vendor, id.Model, n.c.identifiedBy(n.Node, id.Facts, n.machine))}, nil

@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/safety/observation"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -59,7 +61,16 @@ func (n *node) watch(ctx context.Context, patience time.Duration, look func(cont
 // then accepts the cluster's certificate. Up to Talos 1.12 it does not answer before that.
 func awaitInstall(ctx context.Context, n *node) (transition, error) {
 	n.amend(func(r *store.Node) { r.ToldToWipe = time.Time{} }) // everything on its disk is new from now on
-	return n.watch(ctx, remaining(n.snapshot().Since, n.c.budgets().InstallTimeout), n.lookInstalled, func() (transition, error) { return n.installFailed(ctx) })
+	patience := remaining(n.snapshot().Since, n.c.budgets().InstallTimeout)
+	n.diskBoot = bmcreport.Wait{Began: time.Now().Add(patience - n.c.budgets().InstallTimeout), Timeout: n.c.budgets().InstallTimeout}
+
+	return n.watch(ctx, patience, n.lookInstalled, func() (transition, error) {
+		if !n.diskBoot.IsOver() {
+			return transition{}, nil
+		}
+
+		return n.installFailed(ctx)
+	})
 }
 
 func (n *node) tellReturn() error {
@@ -116,7 +127,11 @@ func tellSilentInstall(ctx context.Context, n *node) error {
 		return nil
 	}
 	n.toldSilentInstall = true
-	if isPoweredOff(ctx, n) {
+	reading := examineMachine(ctx, n, since)
+	if reading.IsBeforeBoot() {
+		return n.tell(fmt.Sprintf("no response for %s: %s", silenceInterval, reading.Describe()))
+	}
+	if reading.IsOff() {
 		return n.tell("no response, and its BMC reports that it is off: " + advisePowerOn(n.Node, n.run.cut.find(ctx, n.c, n.Cluster)))
 	}
 	deadline := since.Add(n.c.budgets().InstallTimeout).UTC().Format(time.TimeOnly + " MST")
@@ -334,16 +349,38 @@ func (n *node) installFailed(ctx context.Context) (transition, error) {
 		f := failed(CauseNotInstalled, "after %s: %s%s", timeout, last, n.lastWords(ctx))
 		f.Hint = adviseStuckInstaller(n.Node)
 		return transition{}, f
-	case isPoweredOff(ctx, n):
-		f := failed(CauseNotInstalled, "it accepted its machine config, and its BMC now reports that it is off")
-		f.Hint = advisePowerOn(n.Node, n.run.cut.find(ctx, n.c, n.Cluster))
-		return transition{}, f
 	}
+
+	return explainSilentInstall(ctx, n, last)
+}
+
+// explainSilentInstall asks the BMC before it blames the boot order. The zero transition means that the node gets more time.
+func explainSilentInstall(ctx context.Context, n *node, last string) (transition, error) {
+	timeout := n.c.budgets().InstallTimeout
+
 	signers := findSigners(n, timeout)
 	if signers == signersComing {
 		return transition{}, nil
 	}
-	disks := describeBootDisks(n.installing)
+
+	reading := examineMachine(ctx, n, n.snapshot().Since, bmcreport.TopicBootOrder)
+	n.diskBoot.Note(reading)
+
+	switch {
+	case !n.diskBoot.IsOver():
+		return transition{}, n.tell(fmt.Sprintf("waiting until %s at most: %s", n.diskBoot.Limit().UTC().Format(time.TimeOnly+" MST"), reading.Describe()))
+	case reading.IsBeforeBoot():
+		f := failed(CauseNotInstalled, "it accepted its machine config, and has not booted since; %s", reading.Describe())
+		f.Hint = adviseOnFirmware(n, reading) + "; once it boots, " + advice.Install.Of(n.Cluster).Inline() + " continues"
+		return transition{}, f
+	case reading.IsOff():
+		f := failed(CauseNotInstalled, "%s", appendClause("it accepted its machine config, and its BMC now reports that it is off", reading.Describe()))
+		f.Hint = advisePowerOn(n.Node, n.run.cut.find(ctx, n.c, n.Cluster))
+		return transition{}, f
+	}
+
+	seen := n.lastSighting
+	disks := appendClause(appendClause(describeBootDisks(n.installing), reading.Describe()), reading.DescribeBootOrder())
 	f := failed(CauseNotInstalled, "it accepted its machine config and was unreachable for %s%s", timeout, disks)
 	otherwise := "if it is Talos, the screen shows what it lacks, such as its network or its installer image: fix that, and run `" + reinstallCommand(n.Node, Request{}) + "`"
 	switch {

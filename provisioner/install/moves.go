@@ -33,6 +33,7 @@ func moves() []move {
 	return []move{
 		{Pending, "it was powered on too recently, or the power window is full", "wait for its turn", Pending},
 		{Pending, "it is in service and must be wiped", "wait for its checks, run its hooks, and drain it", Pending},
+		{Pending, "its BMC shows a firmware update", "wait for its end", Pending},
 		{Pending, "its BMC belongs to this node only, and no configured Talos responds", "keep the BMC session until the power-on", Identified},
 		{Pending, "it has no BMC, its file identifies it, and nothing shows that it is installed", "continue without a BMC", Identified},
 
@@ -43,6 +44,7 @@ func moves() []move {
 
 		{Armed, "it is a control plane that must be wiped, and etcd keeps its quorum without it", "let another control plane remove it from etcd", Armed},
 		{Armed, "it is in service, and this process has not run its hooks or drained it", "clear the one-time boot, and start over", Pending},
+		{Armed, "a firmware update has begun", "clear the one-time boot, wait for its end, and start over", Pending},
 		{Armed, "it may still be power cycled", "power off, arm again and power on, each as a step", Armed},
 		{Armed, "the BMC accepted the power-on", "log out of the BMC", PowerCycled},
 		{Armed, "an interrupted run may not have switched its outlet", "start over", Pending},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/internal/safety/preflight"
@@ -99,6 +100,8 @@ type node struct {
 	correction        *correction
 	installer         installerWatch
 	toldSilentInstall bool
+	// diskBoot is the wait for the installation and its boot.
+	diskBoot bmcreport.Wait
 	// endingBoot is the ID of the boot that this process has told to end.
 	endingBoot   string
 	lastSighting sighting

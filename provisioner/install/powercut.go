@@ -7,7 +7,6 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
@@ -63,14 +62,6 @@ func (u unbooted) advisePowerCut(n inventory.Node) string {
 		return "if the power failed during the installation, and nobody has bootstrapped the cluster by other means, run `" + command + " --accept-data-loss`"
 	}
 	return "if the power failed during the installation, run `" + reinstallCommand(n, Request{}) + "`"
-}
-
-func isPoweredOff(ctx context.Context, n *node) bool {
-	if n.manual {
-		return false
-	}
-	n.readProgress(ctx)
-	return n.silence.progress.Power == bmc.Off
 }
 
 // advisePowerOn is for a node that has its config, and is off.

@@ -43,7 +43,9 @@ func (n *node) lookReady(ctx context.Context) (transition, error) {
 		if !running.Reached || n.IP == "" && !n.c.fleet.IsNode(n.Node, running.Facts) {
 			continue
 		}
-		n.waiting.crashes, n.waiting.failures = running.Crashes, running.PersistentFailures()
+		n.waiting.failures = running.PersistentFailures()
+		n.waiting.stall = running.Stall
+		n.waiting.crashes = slices.DeleteFunc(slices.Clone(running.Crashes), func(c talos.Crash) bool { return c.Service == running.Stall.Pull.Service })
 		n.waiting.unregistered = !running.Kubernetes.Registered && !running.Kubernetes.Unregistered
 		n.waiting.nodeNotReady = running.Kubernetes.Registered && !running.Kubernetes.Ready
 		if n.run.steps.failure() != nil && n.awaitsNetwork(running) {
@@ -116,6 +118,9 @@ func (n *node) readyFailed(ctx context.Context) (transition, error) {
 	if n.c.clusterGrows(n.Cluster, timeout) {
 		return transition{}, nil
 	}
+	if n.waiting.stall.HasCause() {
+		return transition{}, explainStall(n, timeout)
+	}
 	if waits := n.bootstrapWaits; waits != "" {
 		return transition{}, failed(CauseBootstrap, "etcd was not bootstrapped within %s: %s", timeout, n.waiting.withCrashes(waits))
 	}
@@ -149,6 +154,25 @@ func (n *node) readyFailed(ctx context.Context) (transition, error) {
 		failure.Hint = "the CNI may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of " + advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
 	}
 	return transition{}, failure
+}
+
+// explainStall names only what Talos has named, because the unmet conditions follow from that.
+func explainStall(n *node, timeout time.Duration) *Failure {
+	stall := n.waiting.stall
+
+	f := failed(CauseNotReady, "after %s, %s", timeout, stall.Describe())
+	if n.bootstrapWaits != "" {
+		f.Cause = CauseBootstrap
+	}
+
+	work := "make the registry or its mirror reachable from the node, or correct them in the machine config"
+	if stall.IsAtVolume() {
+		work = "reattach or replace the disk of that volume, or correct the volume in the machine config"
+	}
+
+	f.Hint = work + "; then " + advice.Install.Of(n.Cluster).Inline() + " continues"
+
+	return f
 }
 
 // clusterGrows reports whether a control plane of the run is not installed yet, or was installed

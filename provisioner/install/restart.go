@@ -44,7 +44,7 @@ func (n *node) restart(ctx context.Context) error {
 	if errors.Is(err, bmc.ErrUnreachable) {
 		n.c.opts.Log.Warn("the BMC did not confirm the restart; waiting for the boot", "node", n.ID(), "error", err)
 	} else if err != nil {
-		return n.disarm(ctx, err)
+		return n.disarm(ctx, explainUpdate(n, err))
 	}
 	n.noteOff()
 	return nil

@@ -8,6 +8,7 @@ import (
 	"cmp"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -17,13 +18,13 @@ import (
 // stuck says what was and was not heard of the node, and which cause this points to.
 func (n *node) stuck() (Cause, string) {
 	cause, reason := n.lastSeen()
-	switch p := n.silence.progress; {
-	case p.SelfTest():
-		reason = fmt.Sprintf("its BMC reports POST (%s), and %s", p.State, reason)
-	case p.Power == bmc.Off:
-		reason += "; its BMC reports that it is off"
-	case p.State != "":
-		reason += "; its BMC reports " + p.State
+	switch r := n.silence.reading; {
+	case r.IsBeforeBoot():
+		reason = r.Describe() + "; " + reason
+	case r.IsOff():
+		reason = appendClause(reason+"; its BMC reports that it is off", r.Describe())
+	default:
+		reason = appendClause(reason, r.Describe())
 	}
 	return cause, reason + n.tftpClause()
 }
@@ -67,7 +68,7 @@ func (n *node) notHeard() string {
 		return text + " by TFTP or HTTP, and DHCP is left to another server"
 	}
 	text += " on " + interfaces
-	if n.silence.progress.SelfTest() {
+	if n.silence.reading.IsBeforeBoot() {
 		return text
 	}
 	if other, heard := n.c.dhcp.findLatest(n.snapshot().LastPowerOn); heard {
@@ -114,14 +115,19 @@ func (n *node) bootHint(cause Cause) string {
 		hint = ipxeHint
 	case cause == CauseNoScript && heard && n.observed().tftp == "":
 		hint = cmp.Or(last.advise(n.observed().stage), hint)
+	case cause == CauseKernelNeverCameUp && haltsIfInstalled(n.Node):
+		hint = "its kernel argument " + haltArgument + " makes Talos halt if its disk has an installation; otherwise " + hint
 	case cause == CauseKernelNeverCameUp && (!heard || last.Class != dhcp.ClassPlain):
 		hint += "; " + firmwareHint + " (" + wording.ManualURL("upgrades.md#add-a-system-extension") + ")"
 	}
 	if n.manual {
 		return hint
 	}
-	if n.silence.progress.SelfTest() && !heard {
-		hint = fmt.Sprintf("POST may take up to %s, which is %d times its bootTimeout", selfTestTimeouts*n.silence.timeout, selfTestTimeouts)
+	if r := n.silence.reading; r.IsBeforeBoot() && !heard {
+		if !isPlainPOST(r) {
+			return adviseOnFirmware(n, r)
+		}
+		hint = fmt.Sprintf("POST may take up to %s, which is %d times its bootTimeout", bmcreport.POSTTimeouts*n.silence.Timeout, bmcreport.POSTTimeouts)
 	}
 	return fmt.Sprintf("%s; to see its screen, run %s", hint, advice.Console.Of(n.Cluster, n.Name).Inline())
 }

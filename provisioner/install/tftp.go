@@ -30,7 +30,7 @@ func (n *node) tftpClause() string {
 	case stages[seen.stage].rank >= stages[stageBinary].rank:
 	case seen.tftp != "":
 		return "; " + seen.tftp
-	case other != nil && other.Started.Add(other.Duration).After(n.silence.since):
+	case other != nil && other.Started.Add(other.Duration).After(n.silence.Began):
 		return fmt.Sprintf("; from %s, which may be this node or its router, %s", other.Client.Addr(), other.Diagnosis)
 	}
 	return ""

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -16,28 +16,19 @@ import (
 const (
 	// silenceInterval is how long a node may be silent before the run says so.
 	silenceInterval = 3 * time.Minute
-	// selfTestTimeouts is how many boot timeouts a stage may last while the BMC shows a self-test.
-	selfTestTimeouts = 3
 	// bootReadTimeout limits a question to the BMC during a boot, because the node is not probed meanwhile.
 	bootReadTimeout = 30 * time.Second
 )
 
 // silence is what is known about the wait in one stage of a boot.
 type silence struct {
-	since    time.Time     // when the stage began
-	timeout  time.Duration // a reload does not change it during the stage
-	checked  time.Time
-	selfTest time.Time // when the BMC last showed a self-test
-	progress bmc.BootProgress
-	told     string // the reason in the last event
-}
+	// A reload does not change its timeout during the stage.
+	bmcreport.Wait
 
-// progressReader is a BMC that can tell how far its machine has booted.
-type progressReader interface {
-	BootProgress(ctx context.Context) (bmc.BootProgress, error)
+	checked time.Time
+	reading bmcreport.Reading
+	told    string // the reason in the last event
 }
-
-var _ progressReader = (*bmc.Client)(nil)
 
 // beginStage starts the boot timeout again.
 func beginStage(r *store.Node) { r.StageSince = time.Now() }
@@ -54,19 +45,13 @@ func (n *node) bootTimeout() time.Duration {
 	return n.c.budgets().BootTimeout
 }
 
-// bootDeadline returns when the present stage times out.
-func (n *node) bootDeadline() time.Time {
-	s := n.silence
-	return earliest(latest(s.since, s.selfTest).Add(s.timeout), s.since.Add(selfTestTimeouts*s.timeout))
-}
-
 // nextSilenceCheck returns when checkSilence is due. It forgets the silence of an earlier stage.
 func (n *node) nextSilenceCheck() time.Time {
 	r := n.snapshot()
-	if since := latest(r.LastPowerOn, r.ToldToWipe, r.StageSince); !since.Equal(n.silence.since) {
-		n.silence = silence{since: since, timeout: n.bootTimeout(), checked: since}
+	if since := latest(r.LastPowerOn, r.ToldToWipe, r.StageSince); !since.Equal(n.silence.Began) {
+		n.silence = silence{Wait: bmcreport.Wait{Began: since, Timeout: n.bootTimeout()}, checked: since}
 	}
-	return earliest(n.silence.checked.Add(silenceInterval), n.bootDeadline())
+	return earliest(n.silence.checked.Add(silenceInterval), n.silence.Deadline())
 }
 
 // checkSilence says why a node seems to be stuck, and ends its attempt after the timeout.
@@ -74,7 +59,8 @@ func (n *node) checkSilence(ctx context.Context) (transition, error) {
 	before := n.observed()
 	n.silence.checked = time.Now()
 	if stages[before.stage].rank == 0 {
-		n.readProgress(ctx)
+		n.silence.reading = examineMachine(ctx, n, n.silence.Began)
+		n.silence.Note(n.silence.reading)
 	}
 	// The node is asked once more. It may have come up while no controller was there (I8).
 	if next, err := n.probe(ctx); err != nil || next.State != "" {
@@ -86,7 +72,7 @@ func (n *node) checkSilence(ctx context.Context) (transition, error) {
 	if next := n.followBoot(); next.State != "" {
 		return next, nil
 	}
-	if !time.Now().Before(n.bootDeadline()) {
+	if n.silence.IsOver() {
 		return n.bootFailed()
 	}
 	cause, reason := n.stuck()
@@ -98,27 +84,7 @@ func (n *node) checkSilence(ctx context.Context) (transition, error) {
 }
 
 func (n *node) silentFor() time.Duration {
-	return n.silence.checked.Sub(n.silence.since).Round(time.Second)
-}
-
-// readProgress asks the BMC what the machine does. Without an answer, the timeout stays as it is.
-func (n *node) readProgress(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, bootReadTimeout)
-	defer cancel()
-	n.silence.progress = bmc.BootProgress{}
-	err := n.readBMC(ctx, func(b BMC) (err error) {
-		if reader, ok := b.(progressReader); ok {
-			n.silence.progress, err = reader.BootProgress(ctx)
-		}
-		return err
-	})
-	if err != nil {
-		n.c.opts.Log.Info("could not query the BMC for boot progress", "node", n.ID(), "error", err)
-	}
-	n.notePower(n.silence.progress.Power)
-	if n.silence.progress.SelfTest() {
-		n.silence.selfTest = time.Now()
-	}
+	return n.silence.checked.Sub(n.silence.Began).Round(time.Second)
 }
 
 // bootFailed decides what happens after the boot timeout. The node gets another attempt if its
@@ -135,7 +101,7 @@ func (n *node) bootFailed() (transition, error) {
 	if !n.snapshot().ToldToWipe.IsZero() {
 		reason = "it was told to wipe its disk, and nothing was installed on it since; " + reason
 	}
-	f := failed(cause, "%s, in %d attempts of %s", reason, attempts, n.silence.timeout)
+	f := failed(cause, "%s, in %d attempts of %s", reason, attempts, n.silence.Timeout)
 	f.Hint = n.bootHint(cause) + "; if the machine is just slow, raise its bootTimeout in the inventory"
 	return transition{}, f
 }

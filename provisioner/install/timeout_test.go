@@ -124,6 +124,37 @@ func TestSilenceIsExplainedOnceAfterThreeMinutes(t *testing.T) {
 	})
 }
 
+func TestAnArgumentThatHaltsTalosIsNamed(t *testing.T) {
+	t.Parallel()
+
+	withServer(t, haltArgument, redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
+		t.Helper()
+
+		m.kernel = time.Hour
+		s.options.Inventory.Nodes[0].KernelArgs += " " + haltArgument + "=1"
+
+		wantAllIn(t, s.run(Request{Until: UntilMaintenance}, 6*time.Minute).Message, haltArgument)
+	})
+}
+
+func TestI30AFirmwareUpdateOutlastsTheLongestSelfTest(t *testing.T) {
+	t.Parallel()
+
+	for name, profile := range map[string]redfishtest.Profile{"a task": redfishtest.Dell(), "the flash state": redfishtest.HPE()} {
+		withServer(t, name, profile, func(t *testing.T, s *sim, m *simServer) {
+			t.Helper()
+
+			m.post = 70 * time.Minute
+			time.AfterFunc(2*time.Minute, func() { m.bmc.SetTrouble(redfishtest.Trouble{Update: "Firmware Update: BIOS"}) })
+			time.AfterFunc(68*time.Minute, func() { m.bmc.SetTrouble(redfishtest.Trouble{}) })
+
+			if e := s.toMaintenance(); State(e.State) != Maintenance || m.bmc.PowerOns() != 1 {
+				t.Errorf("%+v after %d power-ons", e, m.bmc.PowerOns())
+			}
+		})
+	}
+}
+
 func TestAFailedBootNamesTheLastDHCPPacketAndItsRemedy(t *testing.T) {
 	t.Parallel()
 	const discover, offer = dhcpv4.MessageTypeDiscover, dhcpv4.MessageTypeOffer

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/machinestatus"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -16,6 +17,7 @@ const repeatInterval = time.Minute
 type waiting struct {
 	crashes  []talos.Crash // at its last answer
 	failures []talos.Failure
+	stall    machinestatus.Stall
 	// unregistered means that its kubelet has not reached Kubernetes, which no CNI would change.
 	unregistered bool
 	// nodeNotReady means that it has registered, and Kubernetes does not call it Ready.
@@ -26,14 +28,17 @@ type waiting struct {
 	told       map[string]time.Time
 }
 
-// tellWaiting stores an event if the node waits for something else than before. Crashes come first,
+// tellWaiting stores an event if the node waits for something else than before. A stall and crashes come first,
 // because they explain the rest.
 func (n *node) tellWaiting(obstacle string) error {
 	w := &n.waiting
 	key, message := obstacle, "not Ready yet: "+obstacle
-	if len(w.crashes) > 0 {
+	switch {
+	case w.stall.HasCause():
+		key, message = w.stall.Describe(), "not Ready yet: "+w.stall.Describe()
+	case len(w.crashes) > 0:
 		key, message = w.crashKey(), w.crashText()
-	} else if len(w.failures) > 0 {
+	case len(w.failures) > 0:
 		key, message = w.failures[0].Source, message+"; "+w.failureText()
 	}
 	if key == w.last || time.Since(w.told[key]) < repeatInterval {
@@ -72,9 +77,9 @@ func (w *waiting) failureText() string {
 	return strings.Join(list, "; ")
 }
 
-// withCrashes adds the crashes and the failing controllers to the reason of a failure.
+// withCrashes adds the stall, the crashes and the failing controllers to the reason of a failure.
 func (w *waiting) withCrashes(reason string) string {
-	return strings.Join(slices.DeleteFunc([]string{reason, w.crashText(), w.failureText()}, func(text string) bool { return text == "" }), "; ")
+	return strings.Join(slices.DeleteFunc([]string{reason, w.stall.Describe(), w.crashText(), w.failureText()}, func(text string) bool { return text == "" }), "; ")
 }
 
 // readCauses returns the last errors of the node's static pods or kubelet, which Talos' own status lacks, or "".

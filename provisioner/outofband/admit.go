@@ -143,3 +143,17 @@ func (b *Batch) ToConfirm() []*Machine {
 	}
 	return slices.DeleteFunc(b.remaining(), func(m *Machine) bool { return b.Job.keepsPower && !m.AdHoc() && m.Hold == nil && m.HoldUnknown == nil })
 }
+
+// noteUpdate leaves a power cut during a firmware update to a person who is shown that update (I30).
+func (m *Machine) noteUpdate(ctx context.Context, isAsked bool) {
+	running, isUpdate := errors.AsType[*power.UpdateError](m.session.RefuseUpdate(ctx))
+
+	switch {
+	case !isUpdate:
+	case isAsked:
+		m.Update = running.Reading.DescribeActivity()
+		m.session.InterruptUpdate()
+	default:
+		m.refuse(running.Reading.DescribeActivity(), "wait until it has ended; if it is stuck, run this command at a terminal without --yes, and confirm it")
+	}
+}

@@ -188,6 +188,9 @@ func (b *Batch) open(ctx context.Context, m *Machine) (err error) {
 		return err
 	}
 	m.setIdentity(m.session.Identity)
+	if b.Job.cuts {
+		m.noteUpdate(ctx, b.opts.Confirm != nil)
+	}
 	return nil
 }
 

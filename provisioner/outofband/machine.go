@@ -67,6 +67,8 @@ type Machine struct {
 	Runs string
 	// Unproven means that the job cuts an outlet that has not been shown to feed the machine.
 	Unproven bool
+	// Update describes the firmware update that the job would interrupt, or is "".
+	Update string
 	// Consoles and URL are set by the job Consoles. URL is that of the BMC.
 	Consoles []bmc.Console
 	URL      *url.URL

@@ -222,6 +222,12 @@ func (w *world) Upgrade(ctx context.Context, host string, request talos.UpgradeR
 			return fmt.Errorf("%w: it reported no exit code", talos.ErrInstallerFailed)
 		case rollsBack:
 			b.flips = func(b *box) { b.version, b.schematic = was, wasS }
+		case rollsBackUnready:
+			b.flips = func(b *box) {
+				b.version = was
+				b.schematic = wasS
+				b.unready = true
+			}
 		case bootsOther:
 			b.flips = func(b *box) { b.version = "v1.10.1" }
 		case otherSchematic:

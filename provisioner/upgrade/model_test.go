@@ -36,6 +36,7 @@ const (
 	exitsWithCode    fault = "installer exits with a code"
 	exitsSilently    fault = "installer tells no exit code"
 	rollsBack        fault = "boots the old version again"
+	rollsBackUnready fault = "boots the old version again, and does not get ready"
 	neverReboots     fault = "takes the order and does not reboot"
 	hangs            fault = "hangs until it is power cycled"
 	diesForGood      fault = "does not come back at all"

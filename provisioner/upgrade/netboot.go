@@ -89,6 +89,10 @@ func netBoot(ctx context.Context, n *node) (transition, error) {
 	switch {
 	case err != nil:
 		return transition{}, err
+	case verdict == VerdictGone:
+		silence := fmt.Sprintf("it was booted from the network, but the result is %q", verdict)
+
+		return transition{}, Failure(VerdictNetBoot, "%s: %s", addEvidence(silence, n.examineMachine(ctx)), describe(n.record, verdict, seen))
 	case !n.runsTarget(seen):
 		return transition{}, Failure(VerdictNetBoot, "it was booted from the network, but the result is %q: %s", verdict, describe(n.record, verdict, seen))
 	}

@@ -310,6 +310,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 		upgrade.CodePending: true, upgrade.CodeManifestsSkipped: true, upgrade.CodeInstallUnapplied: true,
 		// Of the contents of an image, in the tests of the command.
 		upgrade.CodeKernelArgsIgnored: true, upgrade.CodeExtensionUnknown: true,
+		// Of the machines, in the tests of the command.
+		upgrade.CodeHardwareFault: true, upgrade.CodeBIOSPending: true,
 		// In workloads_test.go and storage_test.go.
 		upgrade.CodeDowntime: true, upgrade.CodeStorageDegraded: true,
 		// In convergence_test.go and etcdspace_test.go.

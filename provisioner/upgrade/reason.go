@@ -103,6 +103,8 @@ const (
 	CodeBudget            Code = "disruption-budget"          // a PodDisruptionBudget currently blocks the eviction of some pods; the message names them. Pods that can never be evicted, such as those without a controller or the only instance of a database, hold their node
 	CodeServesAPI         Code = "serves-kubernetes-api"      // provision reaches the Kubernetes API at this node
 	CodeDowntime          Code = "downtime"                   // these workloads have one Ready pod, have all their pods on one node, are VMs that do not migrate, are StatefulSets that will lose their majority, or are not awaited. In a result, they have not come back
+	CodeHardwareFault     Code = "hardware-fault"             // the BMC of the node reports a faulty part; the message names it
+	CodeBIOSPending       Code = "bios-settings-pending"      // the BIOS of the node has settings that take effect in its next POST, which a kexec skips
 	CodeStorageDegraded   Code = "storage-degraded"           // data of Rook, Longhorn or Piraeus lacks a copy, or its state cannot be read. A job that has begun waits for it
 	CodeSingleNode        Code = "single-node"                // the node is the only control plane
 	CodeCanaryUnknown     Code = "canary-unknown"             // a canary is not a node of the cluster, or would be skipped
@@ -242,6 +244,8 @@ var reasons = map[Code]reason{
 	CodeCordoned:          {ScopeNote, advice.Text("it stays cordoned, because provision only uncordons what it cordoned itself")},
 	CodeBudget:            {ScopeNote, advice.Text("nothing, if an operator lifts the budget after the cordon; otherwise the drain is undone after upgrade.drainTimeout; the budget may be protecting data, so wait until its application has recovered or has another replica, or add a check to upgrade.checks")},
 	CodeServesAPI:         {ScopeNote, advice.Text("to reach Kubernetes during its turn, pass a --kubeconfig with an address that several control planes share")},
+	CodeHardwareFault:     {ScopeNote, advice.Text("this blocks nothing, but a server with a faulty part may stop in its POST")},
+	CodeBIOSPending:       {ScopeNote, advice.Text("only a reboot with --powercycle applies them")},
 	CodeDowntime:          {ScopeNote, advice.Text("nothing, if they may be down; otherwise first give them a Ready replica on another node, or let them migrate there")},
 	CodeStorageDegraded:   {ScopeRun, advice.Text("wait until it has recovered, or repair it; --accept-degraded-storage accepts that a node may take the last copy down")},
 	CodeSingleNode:        {ScopeRun, advice.Text("use --single-node to accept that etcd and the Kubernetes API are unavailable while it reboots")},

@@ -91,26 +91,38 @@ func (n *node) awaitBoot(ctx context.Context) (transition, error) {
 	if n.record.API == Legacy {
 		timeout += n.r.o.Timeouts.Install // the node installs before it reboots
 	}
-	deadline := time.Now().Add(timeout)
+	wait := beginRebootWait(timeout)
 	noteFailure, stop := n.followLegacyUpgrade(ctx)
 	defer stop()
+
 	var errEvent error
-	verdict, seen, err := n.watch(ctx, timeout, func(r Record, seen talos.Running) bool {
-		if errEvent = noteFailure(); errEvent != nil {
-			return true
+
+	isBack := func(r Record, seen talos.Running) bool {
+		switch errEvent = noteFailure(); {
+		case errEvent != nil:
+		case n.hasRebootedWithoutAPI(ctx, seen):
+			errEvent = n.announceWait(ctx, "its Node has rebooted and is Ready, but its Talos API does not respond", wait.Deadline())
+		case !seen.Reached && wait.isReadingDue():
+			errEvent = n.explainSilence(ctx, wait)
 		}
-		if n.hasRebootedWithoutAPI(ctx, seen) {
-			errEvent = n.announceWait(ctx, "its Node has rebooted and is Ready, but its Talos API does not respond", deadline)
-		}
+
 		return errEvent != nil || booted(r, seen)
-	})
-	switch err = cmp.Or(err, errEvent); {
-	case err != nil:
-		return transition{}, err
-	case booted(n.record, seen):
-		return transition{State: Verifying, Message: "it has rebooted"}, nil
 	}
-	return n.rescueOrFail(ctx, verdict, seen)
+
+	for {
+		verdict, seen, err := n.watch(ctx, time.Until(wait.Deadline()), isBack)
+
+		switch err = cmp.Or(err, errEvent); {
+		case err != nil:
+			return transition{}, err
+		case booted(n.record, seen):
+			n.told = ""
+
+			return transition{State: Verifying, Message: "it has rebooted"}, nil
+		case verdict != VerdictGone || wait.IsOver():
+			return n.rescueOrFail(ctx, verdict, seen)
+		}
+	}
 }
 
 // reboot gives the order. An earlier process may have given it already. Then reboot first waits for its effect, because

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -15,29 +17,54 @@ import (
 // rescue looks at the BMC of a node that did not come back. If allowed, it power cycles the machine once. That helps if
 // the firmware hangs after a reboot (siderolabs/talos#14146, siderolabs/talos#8751).
 func (n *node) rescue(ctx context.Context, seen talos.Running) (transition, error) {
-	gone := func(hasBMC bool, format string, args ...any) (transition, error) {
-		return transition{}, &failure{verdict: VerdictGone, err: fmt.Errorf(format, args...), hint: n.record.adviseOnLoss(hasBMC)}
-	}
 	if n.r.o.BMC == nil {
-		return gone(false, "it did not come back, and it has no BMC: %w", seen.Err)
+		return transition{}, n.failAsGone(false, fmt.Errorf("it did not come back, and it has no BMC: %w", seen.Err))
 	}
+
 	power, err := n.r.o.BMC.PowerState(ctx, n.record.Node)
+	if err != nil {
+		return transition{}, n.failAsGone(false, fmt.Errorf("it did not come back, and its power state is unknown: %w", err))
+	}
+
+	reading := n.examineMachine(ctx)
+	text := "it did not come back"
+
 	switch {
-	case err != nil:
-		return gone(false, "it did not come back, and its power state is unknown: %w", err)
+	case reading.Update != "":
+		text += ", and is not power cycled"
 	case n.record.Rescued:
-		return gone(true, "it did not come back, even after a power cycle; its power is %s: %w", power, seen.Err)
-	case !n.r.o.BMCRescue && power == "Off": // the error of the connection would only guess
-		return transition{}, &failure{
-			verdict: VerdictGone, err: errors.New("it did not come back, because it is powered off"), hint: advice.Text(advice.AskDiagnosis(n.r.o.Cluster)),
+		text += ", even after a power cycle"
+	case n.r.o.BMCRescue:
+		err := n.mayPowerCycle(ctx)
+		if err == nil {
+			return orderPowerCycle(addEvidence(text+"; its power is "+power, reading)), nil
 		}
-	case !n.r.o.BMCRescue:
-		return gone(true, "it did not come back; its power is %s: %w", power, seen.Err)
+
+		return transition{}, n.failAsGone(true, fmt.Errorf("%s: %w", addEvidence(text+", and is not power cycled; its power is "+power, reading), err))
 	}
-	if err := n.mayPowerCycle(ctx); err != nil {
-		return gone(true, "it did not come back, and is not power cycled; its power is %s: %w", power, err)
+
+	return transition{}, n.explainLoss(text, power, reading, seen)
+}
+
+// explainLoss leaves out the error of the connection, and the advice about Talos, if the BMC knows better.
+func (n *node) explainLoss(text, power string, reading bmcreport.Reading, seen talos.Running) error {
+	switch {
+	case reading.IsBeforeBoot():
+	case power == "Off":
+		text += ", because it is powered off"
+	default:
+		return n.failAsGone(true, fmt.Errorf("%s: %w", addEvidence(text+"; its power is "+power, reading), seen.Err))
 	}
-	return orderPowerCycle("it did not come back; its power is " + power), nil
+
+	return &failure{verdict: VerdictGone, err: errors.New(addEvidence(text, reading)), hint: advice.Text(advice.AskDiagnosis(n.r.o.Cluster))}
+}
+
+func (n *node) failAsGone(hasBMC bool, err error) error {
+	return &failure{verdict: VerdictGone, err: err, hint: n.record.adviseOnLoss(hasBMC)}
+}
+
+func addEvidence(text string, reading bmcreport.Reading) string {
+	return strings.TrimSuffix(text+"; "+reading.Describe(), "; ")
 }
 
 // rescueShutdown is rescue for a node that hangs on its way down, while its Talos API still answers.
@@ -70,7 +97,7 @@ func (n *node) powerCycle(ctx context.Context) error {
 		return nil
 	}
 	if err := n.r.o.BMC.PowerCycle(ctx, n.record.Node); err != nil {
-		return Failure(VerdictGone, "it did not come back, and its BMC failed to power cycle it: %w", err)
+		return Failure(VerdictGone, "it did not come back, and could not be power cycled: %w", err)
 	}
 	return nil
 }

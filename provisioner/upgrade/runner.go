@@ -33,6 +33,8 @@ type Runner struct {
 	orders     rolloutapi.OrderLog
 	restorer   restorer
 	editor     recordEditor
+	// examiner is nil unless o.BMC is one.
+	examiner rolloutapi.MachineExaminer
 
 	// unrecovered has the workloads that turns have left down.
 	unrecovered resultNotes
@@ -87,6 +89,7 @@ func New(o Options) (*Runner, error) {
 		o: o, pulled: map[string]bool{}, roles: map[string]string{}, latest: map[string]Record{}, unavailable: map[string]bool{},
 		talos: rolloutapi.AdaptTalos(o.Talos), kubernetes: rolloutapi.AdaptKubernetes(o.Kubernetes),
 		orders: rolloutapi.AdaptStore(o.Store), restorer: adapt.Or[restorer](o.Configs, nil), editor: adapt.Or[recordEditor](o.Store, nil),
+		examiner: adapt.Or[rolloutapi.MachineExaminer](o.BMC, nil),
 	}, nil
 }
 

@@ -23,7 +23,7 @@ const (
 	VerdictUnanswered     Verdict = "installer unanswered"  // the install call was interrupted several times
 	VerdictUnbooted       Verdict = "unbooted installation" // it has installed another image without booting it, so an installer would delete the version that it runs
 	VerdictMaintenance    Verdict = "maintenance again"     // it booted into maintenance mode, without its config
-	VerdictGone           Verdict = "gone"                  // it did not come back; the message has the power state from its BMC
+	VerdictGone           Verdict = "gone"                  // it did not come back; the message has what its BMC reports: the power state, the boot stage, a firmware update, faults and events
 	VerdictNotReady       Verdict = "not ready"             // it rebooted, but it or one of its static pods does not become ready
 	VerdictWrongVersion   Verdict = "wrong version"         // it runs neither the previous version nor the target
 	VerdictWrongSchematic Verdict = "wrong schematic"       // it runs the target with another schematic
@@ -147,6 +147,10 @@ var rules = []rule{
 		return r.UUID != "" && s.Facts.UUID != "" && !sameUUID(r.UUID, s.Facts.UUID)
 	}},
 	{VerdictNeverRebooted, false, func(r Record, s talos.Running) bool { return s.BootID != "" && s.BootID == r.BootID }},
+	{VerdictRolledBack, true, func(r Record, s talos.Running) bool { return r.runsOldVersion(s) && r.hasFailedToInstall() }},
+	{VerdictRolledBack, false, func(r Record, s talos.Running) bool { // a staged upgrade boots it once more, to install
+		return r.runsOldVersion(s) && r.unready(s) != ""
+	}},
 	{VerdictNotReady, false, func(r Record, s talos.Running) bool {
 		return r.unready(s) != "" || s.Version == "" || s.BootID == "" || s.Err != nil
 	}},
@@ -162,6 +166,14 @@ var rules = []rule{
 func judge(r Record, seen talos.Running) rule {
 	return rules[slices.IndexFunc(rules, func(j rule) bool { return j.holds(r, seen) })]
 }
+
+// runsOldVersion reports whether a node has rebooted into the version that its turn was to replace.
+func (r Record) runsOldVersion(seen talos.Running) bool {
+	return booted(r, seen) && r.From != r.Target && sameVersion(seen.Version, r.From)
+}
+
+// hasFailedToInstall reports whether the node has told of the failure of its own upgrade.
+func (r Record) hasFailedToInstall() bool { return r.API == Legacy && !r.Staged && len(r.Lines) > 0 }
 
 // sameUUID ignores the byte order, because a new version of Talos or of the firmware may report the other one.
 func sameUUID(a, b string) bool {

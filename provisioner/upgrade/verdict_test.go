@@ -26,6 +26,7 @@ var verdictCases = []struct {
 }{
 	{"rolled back (cozystack/talm#175)", rollsBack, "v1.13.4", false, upgrade.VerdictRolledBack, "runs v1.13.4 as before", 2, 2},
 	{"rolled back, legacy (siderolabs/talos#10364)", rollsBack, "v1.12.9", false, upgrade.VerdictRolledBack, "runs v1.12.9 as before", 2, 2},
+	{"rolled back, and not ready (siderolabs/omni#893)", rollsBackUnready, "v1.12.9", false, upgrade.VerdictRolledBack, "runs v1.12.9 as before", 2, 2},
 	{"never rebooted: resumed by rebooting only (home-operations/tuppr#575)", neverReboots, "v1.13.4", false, upgrade.VerdictNeverRebooted, "boot-0", 1, 2},
 	{"never rebooted, legacy", neverReboots, "v1.12.9", false, upgrade.VerdictNeverRebooted, "boot-0", 1, 2},
 	{"installer failed, with its words (home-operations/tuppr#460, siderolabs/talos#10986)", exitsWithCode, "v1.13.4", false, upgrade.VerdictInstaller, "exit code 1: installing factory.talos.dev/metal-installer/" + schematicA + ":v1.13.9 | failed to probe bootloader on upgrade", 2, 1},

@@ -3,11 +3,13 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -55,10 +57,20 @@ func (n *node) awaitReady(ctx context.Context) (Verdict, talos.Running, error) {
 			n.deleteShutDownPods(ctx)
 		}
 		n.probePodAhead(ctx, isReady)
-		errEvent = n.announceWait(ctx, strings.TrimPrefix(verdict.Causes(seen), "; "), deadline)
+		errEvent = n.announceWait(ctx, listObstacles(seen), deadline)
 		return errEvent != nil
 	})
 	return result, seen, cmp.Or(err, errEvent)
+}
+
+// listObstacles leaves out what every boot shows for a moment.
+func listObstacles(seen talos.Running) string {
+	text := verdict.Causes(seen)
+	if seen.Stall.HasCause() {
+		text = seen.Stall.Describe() + text
+	}
+
+	return strings.TrimPrefix(text, "; ")
 }
 
 // uncordon removes our cordon, if the node may have one.
@@ -85,6 +97,10 @@ func (n *node) rescueOrFail(ctx context.Context, verdict Verdict, seen talos.Run
 		return n.rescueShutdown(ctx, seen)
 	case n.record.Image != "" && (verdict == VerdictRolledBack || verdict == VerdictWrongSchematic):
 		return transition{}, n.explainOldImage(verdict, seen)
+	case verdict == VerdictNotReady && seen.Stall.HasCause():
+		hint := advice.Text(advice.AskDiagnosis(n.r.o.Cluster))
+
+		return transition{}, &failure{verdict: verdict, err: errors.New(describe(n.record, verdict, seen)), hint: hint}
 	}
 	return transition{}, Failure(verdict, "%s", describe(n.record, verdict, seen))
 }

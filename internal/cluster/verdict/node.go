@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -24,6 +25,8 @@ type Node struct {
 	// Foreign says why the Talos at its address is that of another machine, or is "".
 	Foreign string
 	Talos   talos.Running
+	// Hardware is what its BMC has last reported of its parts.
+	Hardware bmcreport.Reading
 	// Object is nil if the list of Nodes does not have it.
 	Object *Object
 }
@@ -95,6 +98,12 @@ func DescribeStage(r talos.Running) string {
 	if len(r.Unmet) > 0 {
 		text += " (" + strings.Join(r.Unmet, "; ") + ")"
 	}
+	if r.Stall.HasCause() { // it explains the conditions
+		return r.Stall.Describe() + "; " + text
+	}
+	if stall := r.Stall.Describe(); stall != "" {
+		text += "; " + stall
+	}
 	return text
 }
 
@@ -153,7 +162,9 @@ func EtcdDown(r talos.Running) string {
 func Causes(r talos.Running) string {
 	var text strings.Builder
 	for _, c := range r.Crashes {
-		text.WriteString("; its service " + c.Service + " has crashed: " + c.Message)
+		if c.Service != r.Stall.Pull.Service { // DescribeStage has that
+			text.WriteString("; its service " + c.Service + " has crashed: " + c.Message)
+		}
 	}
 	for _, f := range r.PersistentFailures() {
 		if !f.SinceBoot { // the node has been ready in spite of that

@@ -48,6 +48,10 @@ const (
 	ForeignCordon   Code = "cordoned"
 	StorageDegraded Code = "storage-degraded"
 
+	HardwareFault Code = "hardware-fault"
+	VolumeFailed  Code = "volume-failed"
+	BIOSDiffers   Code = "bios-differs"
+
 	NetworkPodFailing  Code = "network-pod-failing"
 	NetworkPodsUnknown Code = "network-pods-unknown"
 
@@ -91,6 +95,10 @@ var meanings = map[Code]struct {
 	Diagnostic:    {Unhealthy, advice.Format("%s has the details; if its machine config is the cause, fix it and run %s", advice.Talosctl("get", "diagnostics", "-o", "yaml"), advice.ConfigApply.OnCluster())},
 	Cordoned:      {Healthy, advice.Format("if no job is changing it, %s continues the stopped one, or uncordons it", advice.Resume.OnCluster())},
 	Unbooted:      {Healthy, advice.Format("unless a rollout is about to reboot it, %s", DiscardHint)},
+
+	HardwareFault: {Healthy, PartsHint},
+	VolumeFailed:  {Healthy, advice.Format("pods that use it cannot start: check its disk and its selector; %s has the details", advice.Talosctl("get", "volumestatus", "-o", "yaml"))},
+	BIOSDiffers:   {Healthy, nil},
 
 	NetworkPodFailing:  {Unhealthy, advice.Format("if a change of the machine config is the cause, revert it and run %s, with --no-health if Talos' own check waits for the pod", advice.ConfigApply.OnCluster())},
 	NetworkPodsUnknown: {Healthy, advice.Text("check `kubectl get pods --all-namespaces`")},
@@ -194,6 +202,7 @@ func Judge(o Observation) Verdict {
 		installed[n.Name] = n.Installed
 		n.Installed = n.Installed || allReject
 		v.Findings = append(v.Findings, n.findings(o.Cluster, o.Listed, apiDown)...)
+		v.Findings = append(v.Findings, slices.Concat(n.findHardwareFaults(), n.findFailedVolumes())...)
 		if n.Object != nil && n.Object.Cordoned {
 			v.Findings = append(v.Findings, find(Cordoned, n.Name, "it is cordoned by provision").about(n.Name))
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/talos-provision/provision/internal/cluster/podprobe"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 )
 
 // ErrReverted is wrapped by the error of upgrade.Options.Wanted if the inventory has taken back what a node got. The error
@@ -26,6 +27,11 @@ type CauseReader interface {
 // UpgradeFollower is a Talos that can tell why an upgrade of the legacy API has failed.
 type UpgradeFollower interface {
 	AwaitUpgradeFailure(ctx context.Context, host string) ([]string, error)
+}
+
+// MachineExaminer is a BMC that can tell what the machine of a node is doing.
+type MachineExaminer interface {
+	Examine(ctx context.Context, node string, q bmcreport.Query) (bmcreport.Reading, error)
 }
 
 // PodProber is a Kubernetes that shows whether a node can do its work.

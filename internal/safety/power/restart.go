@@ -35,7 +35,7 @@ func (s *Session) Restart(ctx context.Context, permit preflight.Permit) error {
 	if !can {
 		return fmt.Errorf("restart the machine behind %s: %w", s.node.BMC.Address, errors.ErrUnsupported)
 	}
-	if err := s.permitted(permit, preflight.PowerOff); err != nil {
+	if err := s.permitCut(ctx, permit); err != nil {
 		return err
 	}
 	return client.Restart(ctx)

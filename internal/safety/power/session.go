@@ -57,6 +57,9 @@ type Session struct {
 	client Client
 	node   inventory.Node
 	fleet  *observation.Fleet
+
+	sawNoUpdate      time.Time
+	interruptsUpdate bool
 }
 
 // Connect returns the driver of a node's machine, which the caller closes. It does not find out which machine
@@ -131,15 +134,24 @@ func (s *Session) Arm(ctx context.Context, permit preflight.Permit, r bmc.BootRe
 
 // PowerOff cuts the power.
 func (s *Session) PowerOff(ctx context.Context, permit preflight.Permit) error {
-	if err := cmp.Or(MaySwitchOff(s.node), s.permitted(permit, preflight.PowerOff)); err != nil {
+	if err := cmp.Or(MaySwitchOff(s.node), s.permitCut(ctx, permit)); err != nil {
 		return err
 	}
 	return s.client.PowerOff(ctx)
 }
 
+// permitCut stands before every order that ends what runs on the machine.
+func (s *Session) permitCut(ctx context.Context, permit preflight.Permit) error {
+	if err := s.permitted(permit, preflight.PowerOff); err != nil {
+		return err
+	}
+
+	return s.RefuseUpdate(ctx)
+}
+
 // ShutDown gives the operating system the time grace, and then cuts the power.
 func (s *Session) ShutDown(ctx context.Context, permit preflight.Permit, grace time.Duration) error {
-	client, err := s.cycler(permit)
+	client, err := s.cycler(ctx, permit)
 	if err != nil {
 		return err
 	}
@@ -152,7 +164,7 @@ func (s *Session) PowerCycle(ctx context.Context, permit preflight.Permit, grace
 	if s.node.BMC.NeverOff && grace <= 0 {
 		return s.Restart(ctx, permit)
 	}
-	client, err := s.cycler(permit)
+	client, err := s.cycler(ctx, permit)
 	if err == nil && grace > 0 {
 		err = client.PowerOffGracefully(ctx, grace)
 	}
@@ -162,12 +174,12 @@ func (s *Session) PowerCycle(ctx context.Context, permit preflight.Permit, grace
 	return client.PowerCycle(ctx)
 }
 
-func (s *Session) cycler(permit preflight.Permit) (cycler, error) {
+func (s *Session) cycler(ctx context.Context, permit preflight.Permit) (cycler, error) {
 	client, can := s.client.(cycler)
 	if !can {
 		return nil, fmt.Errorf("shut down or power cycle the machine behind %s: %w", s.node.BMC.Address, errors.ErrUnsupported)
 	}
-	return client, cmp.Or(MaySwitchOff(s.node), s.permitted(permit, preflight.PowerOff))
+	return client, cmp.Or(MaySwitchOff(s.node), s.permitCut(ctx, permit))
 }
 
 // PowerOn switches the machine on.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/internal/safety/preflight"
@@ -15,7 +17,19 @@ import (
 // nodeBMCs help with a node that did not come back after a reboot.
 type nodeBMCs struct{ u *Upgrade }
 
-var _ upgrade.BMC = nodeBMCs{}
+var (
+	_ upgrade.BMC                = nodeBMCs{}
+	_ rolloutapi.MachineExaminer = nodeBMCs{}
+)
+
+func (b nodeBMCs) Examine(ctx context.Context, name string, q bmcreport.Query) (bmcreport.Reading, error) {
+	n, err := b.u.live.Node(name)
+	if err != nil {
+		return bmcreport.Reading{}, err
+	}
+
+	return b.u.live.BMCs().Examine(ctx, n, q)
+}
 
 func (b nodeBMCs) PowerState(ctx context.Context, name string) (string, error) {
 	n, err := b.u.live.Node(name)
@@ -80,6 +94,9 @@ func (u *Upgrade) changePower(ctx context.Context, n inventory.Node, check check
 	defer func() { _ = session.Close(context.WithoutCancel(ctx)) }()
 	permit, err := check(ctx, session.Identified)
 	if err != nil {
+		return err
+	}
+	if err := session.RefuseUpdate(ctx); err != nil { // before anything is written or counted
 		return err
 	}
 	if err := session.Disarm(ctx); err != nil {

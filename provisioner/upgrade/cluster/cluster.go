@@ -227,6 +227,7 @@ func (u *Upgrade) plan(ctx context.Context) (upgrade.Plan, error) {
 		u.runID = u.runner.RunID()
 	}
 	u.addIdentities(&plan)
+	u.addHardwareNotes(ctx, &plan, options.PowerCycle)
 	u.addStalePods(ctx, &plan)
 	u.checkSnapshotStorage(ctx, options, &plan)
 	plan.Findings = append(plan.Findings, u.effects.findings()...)

@@ -150,7 +150,23 @@ func (r *Removal) switchOff(ctx context.Context, s situation) error {
 	check := func(ctx context.Context, identify observation.Identify) (preflight.Permit, error) {
 		return r.permit(ctx, s, identify, preflight.DataWipe{})
 	}
-	return r.u.changePower(ctx, r.node, check, func(session *power.Session, permit preflight.Permit) error { return session.PowerOff(ctx, permit) })
+	cut := func(session *power.Session, permit preflight.Permit) error { return session.PowerOff(ctx, permit) }
+
+	err := r.u.changePower(ctx, r.node, check, cut)
+
+	running, isUpdate := errors.AsType[*power.UpdateError](err)
+	if !isUpdate {
+		return err
+	}
+
+	if err := r.tell("waiting: " + running.Error()); err != nil {
+		return err
+	}
+	if err := r.live.BMCs().AwaitUpdate(ctx, r.node, running, r.u.Config.RebootTimeout); err != nil {
+		return err
+	}
+
+	return r.u.changePower(ctx, r.node, check, cut)
 }
 
 func (r *Removal) deleteNode(ctx context.Context, s situation) error {

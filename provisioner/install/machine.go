@@ -1,0 +1,93 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/internal/safety/power"
+	"github.com/talos-provision/provision/internal/util/advice"
+)
+
+// This file asks the BMC what a silent machine is doing.
+
+// examineMachine leaves unknown what the BMC does not tell. It reads the log since a time.
+func examineMachine(ctx context.Context, n *node, since time.Time, more ...bmcreport.Topic) bmcreport.Reading {
+	if n.manual {
+		return bmcreport.Reading{}
+	}
+
+	n.closeBMC(ctx)
+
+	q := bmcreport.AskWhyDown(since)
+	q.Topics = append(q.Topics, more...)
+
+	reading, err := n.c.bmcs().Examine(ctx, n.Node, q)
+	if err != nil {
+		n.c.opts.Log.Info("could not query the BMC for boot progress", "node", n.ID(), "error", err)
+	}
+
+	n.notePower(bmc.PowerState(reading.Power))
+
+	return reading
+}
+
+// awaitUpdate starts the node's turn again when its firmware update has ended (I30). Other nodes may use its slot meanwhile.
+func awaitUpdate(ctx context.Context, n *node, running *power.UpdateError) (transition, error) {
+	n.closeBMC(ctx)
+	n.freeCycleSlot()
+
+	limit := bmcreport.UpdateTimeouts * n.bootTimeout()
+	if err := n.tell(fmt.Sprintf("waiting up to %s: %v", limit, running)); err != nil {
+		return transition{}, err
+	}
+
+	if err := n.c.bmcs().AwaitUpdate(ctx, n.Node, running, n.bootTimeout()); err != nil {
+		return transition{}, explainUpdate(n, err)
+	}
+
+	return transition{State: Pending, Message: "its firmware update has ended"}, nil
+}
+
+// explainUpdate returns any other error as it is.
+func explainUpdate(n *node, err error) error {
+	if _, isUpdate := errors.AsType[*power.UpdateError](err); !isUpdate {
+		return err
+	}
+
+	cut := advice.PowerOff.Of(n.Cluster, n.Name).Inline()
+	hint := "retry when the update has ended; if it is stuck, first delete its task in the BMC's web UI, or confirm " + cut + " at a terminal"
+
+	return &Failure{Cause: CausePower, Err: err, Hint: hint}
+}
+
+// isPlainPOST reports whether nothing but a slow self-test is known.
+func isPlainPOST(r bmcreport.Reading) bool {
+	return r.Stage == bmcreport.InPOST && r.Update == "" && !r.HasCritical()
+}
+
+// adviseOnFirmware is for a machine whose firmware has not got to its boot order.
+func adviseOnFirmware(n *node, r bmcreport.Reading) string {
+	console := advice.Console.Of(n.Cluster, n.Name).Inline()
+
+	switch {
+	case r.Update != "":
+		return "leave its power on until the update has ended; to see its screen, run " + console
+	case r.HasCritical():
+		return "repair what its BMC reports; to see its screen, run " + console
+	}
+
+	return "see what its firmware waits for with " + console
+}
+
+// appendClause continues a text with what may be "".
+func appendClause(text, clause string) string {
+	if clause == "" {
+		return text
+	}
+
+	return text + "; " + clause
+}
