@@ -27,6 +27,7 @@ func (d *daemonProcess) untilVerdict(want web.ClusterStatus) web.ClusterHealth {
 
 // verdictMetrics are those that only a running cluster has.
 var verdictMetrics = []string{
+	"provision_nodes_with_hardware_faults",
 	"provision_cluster_health", "provision_etcd_db_size_bytes", "provision_etcd_db_in_use_bytes", "provision_etcd_db_quota_bytes",
 	"provision_certificate_expiry_timestamp_seconds",
 }

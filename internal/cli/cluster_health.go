@@ -156,7 +156,7 @@ func (s *session) clusterHealth(ctx context.Context, r *health.Cluster, timeout 
 	if err != nil {
 		return err
 	}
-	report := s.diagnoseReport(ctx, r.Report(check, nodes))
+	report := s.diagnoseReport(ctx, s.addHardwareFaults(ctx, r.Report(check, nodes)))
 	if !asJSON && isDecided {
 		if err := printNodeHealth(a.out, report.listNodes(), wide); err != nil {
 			return err

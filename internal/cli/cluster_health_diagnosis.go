@@ -51,6 +51,38 @@ func (s *session) diagnoseReport(ctx context.Context, report health.Report) diag
 	return result.withStepsAsHints()
 }
 
+// addHardwareFaults takes the warnings of a serving daemon, which reads those machines again first. The command asks no BMC of a
+// node that runs.
+func (s *session) addHardwareFaults(ctx context.Context, report health.Report) health.Report {
+	remote, err := s.findDaemon(ctx, &s.config)
+	if err != nil || remote == nil {
+		return report
+	}
+	defer remote.Close()
+
+	listFaults := func() []web.HealthIssue {
+		verdicts, _ := remote.ClusterHealths(ctx, report.Cluster) // the verdict stands without them
+		if len(verdicts) == 0 {
+			return nil
+		}
+
+		return verdicts[0].ListHardwareFaults()
+	}
+	if len(listFaults()) == 0 {
+		return report
+	}
+
+	_, _ = s.diagnose(ctx, client{remote, remote}, report.Cluster) // otherwise the last reading counts
+
+	for _, f := range listFaults() {
+		if slices.ContainsFunc(report.Nodes, func(n health.Node) bool { return n.Node == f.Node }) {
+			report.Findings = append(report.Findings, health.Finding{Code: verdict.HardwareFault, Status: health.Healthy, Node: f.Node, Text: f.Text, Hint: f.Hint})
+		}
+	}
+
+	return report
+}
+
 // hasStoredBlockers spares a healthy cluster a second probe.
 func (s *session) hasStoredBlockers(ctx context.Context) (found bool) {
 	_ = s.withDaemon(ctx, optionalState, func(ctx context.Context, d client) error { // recallMachines has logged its error
@@ -108,14 +140,18 @@ func (r diagnosedReport) omitExplained() health.Report {
 	return report
 }
 
-// listNodes says that a machine is off, in place of the error of a connection, which can only guess.
+var problemsOfCauses = map[diagnosis.Cause]string{
+	diagnosis.PoweredOff: "powered off", diagnosis.InPOST: "in POST", diagnosis.FirmwareUpdate: "updating its firmware",
+}
+
+// listNodes says what the BMC reports, in place of the error of a connection, which can only guess.
 func (r diagnosedReport) listNodes() []health.Node {
 	nodes := slices.Clone(r.Nodes)
 
 	for i, n := range nodes {
 		b, _ := condition.FindCause(*cmp.Or(r.Condition, &web.Condition{}), n.Node)
-		if b.Cause == diagnosis.PoweredOff {
-			nodes[i].Problems = []string{"powered off"}
+		if problem := problemsOfCauses[b.Cause]; problem != "" {
+			nodes[i].Problems = []string{problem}
 		}
 	}
 

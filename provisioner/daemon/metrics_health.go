@@ -58,7 +58,7 @@ func (m metrics) statuses(to chan<- prometheus.Metric, gauge setGauge, nodes []i
 }
 
 // verdictMetrics describe whole clusters. No label names a node, so one etcd member stands for all: the first that would be full.
-type verdictMetrics struct{ health, size, inUse, quota, expiry *prometheus.Desc }
+type verdictMetrics struct{ health, size, inUse, quota, expiry, faulty *prometheus.Desc }
 
 func newVerdictMetrics(desc func(name, help string, labels ...string) *prometheus.Desc) verdictMetrics {
 	return verdictMetrics{
@@ -66,12 +66,13 @@ func newVerdictMetrics(desc func(name, help string, labels ...string) *prometheu
 		size:   desc("etcd_db_size_bytes", "Size of the database of the etcd member that is closest to its quota.", "cluster"),
 		inUse:  desc("etcd_db_in_use_bytes", "The part of that database that a defragmentation would leave.", "cluster"),
 		quota:  desc("etcd_db_quota_bytes", "The size at which that member takes no more writes. Absent if it is unknown or unlimited.", "cluster"),
+		faulty: desc("nodes_with_hardware_faults", "Running members whose BMC has reported a faulty part in its last hourly reading.", "cluster"),
 		expiry: desc("certificate_expiry_timestamp_seconds", "When the client certificate (talosconfig) or a CA of a cluster expires.", "cluster", "certificate"),
 	}
 }
 
 func (m verdictMetrics) describe(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{m.health, m.size, m.inUse, m.quota, m.expiry} {
+	for _, desc := range []*prometheus.Desc{m.health, m.size, m.inUse, m.quota, m.expiry, m.faulty} {
 		to <- desc
 	}
 }
@@ -85,6 +86,7 @@ func (m verdictMetrics) collect(d *Daemon, to chan<- prometheus.Metric, gauge se
 		for _, status := range []web.ClusterStatus{web.ClusterHealthy, web.ClusterUnhealthy, web.ClusterProgressing, web.ClusterUnknown} {
 			gauge(m.health, truth(h.Status == status), h.Cluster, string(status))
 		}
+		gauge(m.faulty, float64(len(h.ListHardwareFaults())), h.Cluster)
 		etcd, found := h.FullestEtcd()
 		if found {
 			gauge(m.size, float64(etcd.Size), h.Cluster)

@@ -125,7 +125,7 @@ func (r *Cluster) Inspect(ctx context.Context) []Node {
 	err := r.observe(ctx)
 	r.seen = r.observeCluster(ctx)
 	r.verdict, r.unmanaged = verdict.Judge(r.seen), nil
-	r.verdict.Findings = slices.Concat(r.verdict.Findings, r.findForeignCordons(), r.findStorageWarnings(ctx))
+	r.verdict.Findings = slices.Concat(r.verdict.Findings, r.findForeignCordons(), r.findStorageWarnings(ctx), r.seen.FindBIOSDifferences())
 	if err == nil {
 		r.unmanaged = r.findUnmanaged(ctx)
 	}

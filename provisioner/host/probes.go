@@ -2,10 +2,8 @@ package host
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/probe"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
@@ -24,24 +22,7 @@ func (h *Host) ProbeSources(g source.Generation) probe.Sources {
 			}
 			return talos.Admin{Access: access, Timeout: timeout}, nil
 		},
-		Power: h.readMachine, Leases: h.leases(),
+		BMC:    func(ctx context.Context, n inventory.Node) (probe.BMC, error) { return h.Client(ctx, n) },
+		Leases: h.leases(),
 	}
-}
-
-// readMachine falls back to the power state, which a BMC may report although it cannot list its serials.
-func (h *Host) readMachine(ctx context.Context, n inventory.Node) (bmc.Identity, error) {
-	client, err := h.Client(ctx, n)
-	if err != nil {
-		return bmc.Identity{}, err
-	}
-	defer func() { _ = client.Close(ctx) }() // a failed logout does not change the answer
-
-	machine, err := client.Identify(ctx)
-	if err == nil || errors.Is(err, bmc.ErrUnreachable) || errors.Is(err, bmc.ErrUnauthorized) {
-		return machine, err
-	}
-
-	state, err := client.PowerState(ctx)
-
-	return bmc.Identity{PowerState: state}, err
 }

@@ -15,3 +15,6 @@ const (
 
 // Failing reports whether a node with this health needs a person.
 func (h Health) Failing() bool { return h == Down || h == Degraded }
+
+// Faulty is only the health of an event. It reports a hardware fault, with which the node keeps its health.
+const Faulty Health = "Faulty"

@@ -95,6 +95,11 @@ func (h ClusterHealth) Notices() (notices []HealthIssue) {
 	return notices
 }
 
+// ListHardwareFaults returns one warning for each running node whose BMC reports a faulty part.
+func (h ClusterHealth) ListHardwareFaults() []HealthIssue {
+	return slices.DeleteFunc(slices.Clone(h.Findings), func(f HealthIssue) bool { return f.Code != string(verdict.HardwareFault) })
+}
+
 // ClusterHealthReader is a Controller or a client that knows the verdicts on clusters.
 type ClusterHealthReader interface {
 	// ClusterHealths returns those of the probed clusters that have members, by name. An empty cluster means all clusters.

@@ -32,7 +32,9 @@ const (
 const RunFinished = "RunFinished"
 
 // healths are the values in States for changes of health.
-var healths = []string{string(lifecycle.Down), string(lifecycle.Degraded), string(lifecycle.Healthy), string(lifecycle.HealthUnknown)}
+var healths = []string{
+	string(lifecycle.Down), string(lifecycle.Degraded), string(lifecycle.Healthy), string(lifecycle.HealthUnknown), string(lifecycle.Faulty),
+}
 
 // backupTypes has the Message.Type of each event about etcd backups.
 var backupTypes = map[string]string{

@@ -102,7 +102,7 @@ type Webhook struct {
 	// Clusters limits the messages to these clusters. By default, all are sent.
 	Clusters []string `yaml:"clusters"`
 	// States limits the messages to these states, which may include `RunFinished`, the health values `Down`,
-	// `Degraded`, `Healthy` and `Unknown`, and the [backup events](events.md#etcd-backup-events). Without it, these
+	// `Degraded`, `Healthy`, `Unknown` and `Faulty`, and the [backup events](events.md#etcd-backup-events). Without it, these
 	// are sent, except `BackupTaken`, and also `Failed`, `Held`, `Maintenance`, `Ready` and `Upgraded`.
 	States []string `yaml:"states"`
 	// Causes limits the failures that are sent to those with these causes. By default, all are sent.

@@ -98,6 +98,15 @@ groups:
       summary: '{{ $value }} nodes of {{ $labels.cluster }} are degraded'
       description: 'They run, but their Node or a static pod is not Ready, a Talos controller keeps failing, Talos reports a diagnostic, or their etcd member is unhealthy or has raised an alarm. `provision status --cluster {{ $labels.cluster }}` names the nodes and the failing check.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionnodedegraded
+  - alert: ProvisionHardwareFault
+    expr: sum by (cluster) (provision_nodes_with_hardware_faults) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} nodes of {{ $labels.cluster }} have a hardware fault'
+      description: 'They still run, and nothing is blocked. `provision status --cluster {{ $labels.cluster }}` names each part and its place. After the repair, `provision cluster health {{ $labels.cluster }}` makes the daemon ask the BMC again.'
+      runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionhardwarefault
   - alert: ProvisionNodeHealthUnknown
     expr: sum by (cluster) (provision_node_health{status="Unknown"}) > 0
     for: 5m

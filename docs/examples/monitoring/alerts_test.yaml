@@ -83,6 +83,28 @@ tests:
   - eval_time: 15m
     alertname: ProvisionNodeDegraded
     exp_alerts: []
+- name: members with a faulty part
+  interval: 1m
+  input_series:
+  - series: 'provision_nodes_with_hardware_faults{cluster="prod",instance="10.0.0.10:9090",job="provision"}'
+    values: '0 0 0 2x10 0x5'
+  alert_rule_test:
+  - eval_time: 7m
+    alertname: ProvisionHardwareFault
+    exp_alerts: []
+  - eval_time: 8m
+    alertname: ProvisionHardwareFault
+    exp_alerts:
+    - exp_labels:
+        cluster: 'prod'
+        severity: 'warning'
+      exp_annotations:
+        summary: '2 nodes of prod have a hardware fault'
+        description: 'They still run, and nothing is blocked. `provision status --cluster prod` names each part and its place. After the repair, `provision cluster health prod` makes the daemon ask the BMC again.'
+        runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionhardwarefault'
+  - eval_time: 15m
+    alertname: ProvisionHardwareFault
+    exp_alerts: []
 - name: members that are unknown, beside held ones and ones in a rollout
   interval: 1m
   input_series:

@@ -6,6 +6,10 @@ type Cause string
 // The causes that lie in the machines and in etcd. Diagnose finds them.
 const (
 	HoldBlocksQuorum Cause = "hold-blocks-quorum"
+	FirmwareUpdate   Cause = "firmware-update"
+	InPOST           Cause = "in-post"
+	VolumeFailed     Cause = "volume-failed"
+	PullFailed       Cause = "pull-failed"
 	PoweredOff       Cause = "powered-off"
 	Starting         Cause = "starting"
 	NoNetwork        Cause = "no-network"
@@ -60,6 +64,6 @@ func Causes() []Cause {
 // urgentCauses come before every job. A hold is only among them if nothing else can bring the quorum back, because a planned
 // repair must not hide an outage.
 var urgentCauses = []Cause{
-	HoldBlocksQuorum, PoweredOff, NewHardware, Starting, NoNetwork, UpgradeNotBooted, NoPowerState, NoResponse, TalosUnreachable,
-	NoQuorum, StaleEtcd, Wiped, NoConfig, OtherMachine,
+	HoldBlocksQuorum, PoweredOff, NewHardware, InPOST, FirmwareUpdate, Starting, NoNetwork, UpgradeNotBooted, NoPowerState, NoResponse,
+	TalosUnreachable, VolumeFailed, PullFailed, NoQuorum, StaleEtcd, Wiped, NoConfig, OtherMachine,
 }

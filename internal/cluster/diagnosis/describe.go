@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 )
@@ -13,6 +14,10 @@ import (
 // describers word each cause of Diagnose, and choose its steps.
 var describers = map[Cause]func(examination, []Node) Diagnosis{
 	HoldBlocksQuorum: examination.describeHold,
+	FirmwareUpdate:   examination.describeFirmwareUpdate,
+	InPOST:           examination.describeInPOST,
+	VolumeFailed:     examination.describeVolumeFailed,
+	PullFailed:       examination.describePullFailed,
 	PoweredOff:       examination.describePoweredOff,
 	Starting:         examination.describeStarting,
 	NoNetwork:        examination.describeNoNetwork,
@@ -88,9 +93,9 @@ func (e examination) describeHold(nodes []Node) Diagnosis {
 func (e examination) describePoweredOff(nodes []Node) Diagnosis {
 	return Diagnosis{
 		Summary:  say(nodes, "is powered off", "are powered off"),
-		Evidence: []string{choose(nodes, "Its BMC reports that.", "Their BMCs report that.")},
+		Evidence: append([]string{choose(nodes, "Its BMC reports that.", "Their BMCs report that.")}, quoteBMCs(nodes)...),
 		Next:     advice.PowerOn.Of(e.Cluster, listNames(nodes)...).Run(),
-		Instead:  slices.Concat(e.offerHold(nodes), e.offerDeadRemoval(nodes)),
+		Instead:  slices.Concat(e.offerHold(nodes, "is off for a repair", "are off for a repair"), e.offerDeadRemoval(nodes)),
 	}
 }
 
@@ -99,7 +104,7 @@ func (e examination) describeStarting(nodes []Node) Diagnosis {
 
 	return Diagnosis{
 		Summary:  say(nodes, "is starting", "are starting"),
-		Evidence: []string{"The power came on a short time ago, and Talos does not respond yet."},
+		Evidence: append([]string{"The power came on a short time ago, and Talos does not respond yet."}, quoteBMCs(nodes)...),
 		Next:     e.awaitHealth(),
 		Instead:  append([]advice.Step{console}, e.offerRepairs(nodes)...),
 	}
@@ -125,7 +130,7 @@ func (e examination) describeUpgradeNotBooted(nodes []Node) Diagnosis {
 
 	d := Diagnosis{
 		Summary:  n.Name + " has not come back from its upgrade",
-		Evidence: []string{state, "A network boot brings Talos " + n.Fallback + " back, and keeps its data."},
+		Evidence: slices.Concat([]string{state}, quoteBMCs(nodes), []string{"A network boot brings Talos " + n.Fallback + " back, and keeps its data."}),
 		Next:     e.bootFallback(n),
 		Instead:  []advice.Step{e.openConsole(nodes).If("to see why it does not boot")},
 	}
@@ -155,9 +160,14 @@ func (e examination) describeNoPowerState(nodes []Node) Diagnosis {
 }
 
 func (e examination) describeNoResponse(nodes []Node) Diagnosis {
+	evidence := quoteBMCs(nodes)
+	if nodes[0].report().Stage != bmcreport.NoBootDevice {
+		evidence = append(evidence, "A server that is still booting, hangs, or has lost its network looks like this.")
+	}
+
 	return Diagnosis{
 		Summary:  say(nodes, "is powered on, but does not respond", "are powered on, but do not respond"),
-		Evidence: []string{"A server that is still booting, hangs, or has lost its network looks like this."},
+		Evidence: evidence,
 		Next:     e.openConsole(nodes),
 		Instead:  e.offerRepairs(nodes),
 	}

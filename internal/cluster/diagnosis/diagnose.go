@@ -100,8 +100,19 @@ func (e examination) findCause(n Node) Cause {
 		return e.findCauseOfSilent(n)
 	case n.Reach == Foreign:
 		return OtherMachine
+	}
+
+	return e.findCauseOfResponding(n)
+}
+
+func (e examination) findCauseOfResponding(n Node) Cause {
+	switch {
 	case n.Reach == Maintenance && e.acceptsNetworkBoot(n):
 		return UpgradeNotBooted
+	case n.Reach == Unhealthy && n.stall().IsAtVolume():
+		return VolumeFailed
+	case n.Reach == Unhealthy && n.stall().IsAtPull():
+		return PullFailed
 	case n.ControlPlane && e.Quorum == QuorumLost && n.Reach != Unknown && !n.NeverReady:
 		return NoQuorum
 	case n.Reach == Maintenance:
@@ -131,8 +142,12 @@ func (e examination) findCauseOfSilent(n Node) Cause {
 	switch {
 	case n.WipedBy != "" && n.Job == NoJob:
 		return Wiped
+	case n.report().Update != "": // some boards are off while their BIOS is written
+		return FirmwareUpdate
 	case n.Power == Off:
 		return PoweredOff
+	case n.isInPOST() && (n.isStuckInPOST() || !n.Starting):
+		return InPOST
 	case n.Starting:
 		return Starting
 	case n.Reach == Isolated && !e.hasOutage:
@@ -153,12 +168,19 @@ func (e examination) isQuorumExplained(byCause map[Cause][]Node) bool {
 	earlier := urgentCauses[:slices.Index(urgentCauses, NoQuorum)]
 
 	return slices.ContainsFunc(earlier, func(c Cause) bool {
-		return slices.ContainsFunc(byCause[c], Node.isMissingMember)
+		return slices.ContainsFunc(byCause[c], func(n Node) bool { return n.isMissingMember() || n.ControlPlane && n.stall().HasCause() })
 	})
 }
 
 // groupByCommand keeps the nodes of a cause together, unless its command is for one machine.
 func groupByCommand(cause Cause, nodes []Node) [][]Node {
+	if cause == InPOST {
+		stuck := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.isStuckInPOST() })
+		others := slices.DeleteFunc(slices.Clone(nodes), Node.isStuckInPOST)
+
+		return slices.DeleteFunc([][]Node{stuck, others}, func(group []Node) bool { return len(group) == 0 })
+	}
+
 	size := max(len(nodes), 1)
 	if slices.Contains([]Cause{UpgradeNotBooted, StaleEtcd, Wiped, NewHardware}, cause) {
 		size = 1

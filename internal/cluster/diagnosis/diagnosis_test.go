@@ -10,8 +10,10 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/diagnosis"
+	"github.com/talos-provision/provision/internal/cluster/machinestatus"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/internal/util/advice"
@@ -32,9 +34,15 @@ var (
 	heldAndDown = node{Reach: diagnosis.Silent, Hold: hold}
 	stale       = node{Reach: diagnosis.Silent, Power: diagnosis.Off, StaleEtcd: "it has missed a restore"}
 
+	inPOST   = reporting(bmcreport.Reading{Stage: bmcreport.InPOST})
+	halted   = reporting(bmcreport.Reading{Stage: bmcreport.InPOST, Faults: []bmcreport.Fault{{Severity: bmcreport.Critical, Part: "DIMM A1"}}})
+	updating = reporting(bmcreport.Reading{Stage: bmcreport.InPOST, Update: "BIOS"})
+	atVolume = stalling(machinestatus.Stall{Volumes: []machinestatus.Volume{{ID: "/dev/sdb-1", StopsBoot: true}}})
+	atPull   = stalling(machinestatus.Stall{Pull: machinestatus.Pull{Service: "kubelet", Image: "kubelet:v1", GaveUp: true}})
+
 	// states has every value of each fact that decides about a step.
 	states = []node{
-		healthy, unhealthy, off, silent, maintenance, heldAndDown, stale,
+		healthy, unhealthy, off, silent, maintenance, heldAndDown, stale, inPOST, updating, atVolume, atPull,
 		{},
 		{Reach: diagnosis.Silent},
 		{Reach: diagnosis.Isolated, Power: diagnosis.On},
@@ -49,6 +57,14 @@ var (
 		{Reach: diagnosis.Healthy, Power: diagnosis.On, Hold: hold, Job: diagnosis.Needs},
 	}
 )
+
+func reporting(r bmcreport.Reading) node {
+	return node{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: diagnosis.MachineFacts{Report: &r}}
+}
+
+func stalling(s machinestatus.Stall) node {
+	return node{Reach: diagnosis.Unhealthy, Power: diagnosis.On, MachineFacts: diagnosis.MachineFacts{Stall: &s}}
+}
 
 func runsEtcd(n node) bool {
 	return n.ControlPlane && n.StaleEtcd == "" && slices.Contains([]diagnosis.Reach{diagnosis.Healthy, diagnosis.Foreign}, n.Reach)
@@ -296,6 +312,30 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 		"a control plane that has missed a restore stays off": {
 			[]node{healthy, healthy, stale, healthy},
 			answer{diagnosis.StaleEtcd, "provision install --cluster prod --node n3 --reinstall n3", nil},
+		},
+		"a worker is in its self-test": {
+			[]node{healthy, healthy, healthy, inPOST},
+			answer{diagnosis.InPOST, "provision cluster health prod --timeout 10m", []advice.Verb{advice.Console, advice.PowerCycle, advice.Remove}},
+		},
+		"a power outage in the log does not stop a self-test": {
+			[]node{healthy, healthy, healthy, reporting(bmcreport.Reading{Stage: bmcreport.InPOST, Log: []bmcreport.Entry{{Severity: bmcreport.Critical}}})},
+			answer{diagnosis.InPOST, "provision cluster health prod --timeout 10m", []advice.Verb{advice.Console, advice.PowerCycle, advice.Remove}},
+		},
+		"a failed DIMM gets no power cycle and no reinstallation": {
+			[]node{healthy, healthy, healthy, halted},
+			answer{diagnosis.InPOST, "provision console n4 --cluster prod", []advice.Verb{advice.Hold, advice.Remove}},
+		},
+		"a firmware update is awaited": {
+			[]node{healthy, healthy, healthy, updating},
+			answer{diagnosis.FirmwareUpdate, "provision cluster health prod --timeout 10m", []advice.Verb{advice.Console, advice.PowerCycle}},
+		},
+		"failed volumes explain a lost quorum": {
+			[]node{unhealthy, atVolume, atVolume, healthy},
+			answer{diagnosis.VolumeFailed, "provision cluster health prod", []advice.Verb{advice.ConfigApply}},
+		},
+		"a worker has given up its image": {
+			[]node{healthy, healthy, healthy, atPull},
+			answer{diagnosis.PullFailed, "provision bmc power cycle --cluster prod --node n4", []advice.Verb{advice.ConfigApply}},
 		},
 		"another machine has the address": {
 			[]node{healthy, healthy, healthy, {Reach: diagnosis.Foreign}},

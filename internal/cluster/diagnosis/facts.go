@@ -2,7 +2,12 @@
 // It only computes. No guard may read a diagnosis, because its facts can be minutes old.
 package diagnosis
 
-import "time"
+import (
+	"time"
+
+	"github.com/talos-provision/provision/internal/cluster/machinestatus"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
+)
 
 // Facts are what is known about the members of a cluster. The zero value of each fact means that it is unknown.
 type Facts struct {
@@ -110,6 +115,9 @@ type MachineFacts struct {
 	Swapped string `json:"swapped,omitempty"`
 	// SameName means that the other machine at its address has its node name, as after a swap of the mainboard.
 	SameName bool `json:"sameName,omitempty"`
+	// Report is what the BMC of a silent node says about its machine, and Stall what Talos says about a boot that does not end.
+	Report *bmcreport.Reading   `json:"report,omitempty"`
+	Stall  *machinestatus.Stall `json:"stall,omitempty"`
 }
 
 func (n Node) isSilent() bool { return n.Reach == Silent || n.Reach == Isolated }

@@ -52,9 +52,7 @@ func (e examination) reinstall(nodes []Node) advice.Step {
 
 // offerRepairs returns the ways on for a server that is on and silent. Those that keep its data come first.
 func (e examination) offerRepairs(nodes []Node) []advice.Step {
-	cycle := offer(nodes, Node.acceptsPowerCycle, "hangs", func(n Node) advice.Step {
-		return advice.PowerCycle.Of(e.Cluster, n.Name).Run()
-	})
+	cycle := e.offerPowerCycle(nodes, Node.acceptsPowerCycle)
 
 	fallback := offer(nodes, e.acceptsNetworkBoot, "cannot boot its new Talos", e.bootFallback)
 	if fallback == nil {
@@ -62,6 +60,10 @@ func (e examination) offerRepairs(nodes []Node) []advice.Step {
 	}
 
 	return slices.Concat(cycle, fallback, e.offerReinstall(nodes), e.offerDeadRemoval(nodes))
+}
+
+func (e examination) offerPowerCycle(nodes []Node, accepts func(Node) bool) []advice.Step {
+	return offer(nodes, accepts, "hangs", func(n Node) advice.Step { return advice.PowerCycle.Of(e.Cluster, n.Name).Run() })
 }
 
 func offerBootMenu(nodes []Node) []advice.Step {
@@ -92,14 +94,14 @@ func (e examination) offerDeadRemoval(nodes []Node) []advice.Step {
 	})
 }
 
-func (e examination) offerHold(nodes []Node) []advice.Step {
+func (e examination) offerHold(nodes []Node, ofOne, ofSeveral string) []advice.Step {
 	if e.Quorum == QuorumLost {
 		return nil
 	}
 
 	hold := advice.Hold.Of(e.Cluster, listNames(nodes)...).With("--reason", "repair")
 
-	return []advice.Step{hold.Run().If(choose(nodes, "if it is off for a repair", "if they are off for a repair"))}
+	return []advice.Step{hold.Run().If(choose(nodes, "if it "+ofOne, "if they "+ofSeveral))}
 }
 
 // offer returns an alternative for the first node that it is accepted for. Each machine needs its own decision.

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -22,6 +24,8 @@ type ledger map[string]told
 type told struct {
 	Status lifecycle.Health `json:"status"`
 	Since  time.Time        `json:"since"`
+	// Faults are the hardware faults that an event has named.
+	Faults string `json:"faults,omitempty"`
 }
 
 // mark has a colon, which no cluster may have, so it differs from the marks of nodes.
@@ -68,6 +72,10 @@ func (p *Prober) announce(interval time.Duration) error {
 		note("", now, news)
 		for _, n := range c.nodes {
 			now, news := n.news(interval)
+			now.Faults = c.ledger[n.Name].Faults
+			if news == nil { // one event a sweep, so that a failure repeats only that
+				now.Faults, news = n.findHardwareNews()
+			}
 			note(n.Name, now, news)
 		}
 		if maps.Equal(next, c.ledger) && !c.unsaved {
@@ -92,17 +100,37 @@ func (n *node) news(interval time.Duration) (told, *store.Event) {
 		return told{}, nil
 	}
 	if before.Status == "" {
-		before = told{lifecycle.Healthy, time.Now().UTC()}
+		before = told{Status: lifecycle.Healthy, Since: time.Now().UTC()}
 	}
 	switch {
 	case h.Status == lifecycle.Healthy && before.Status.Failing():
-		return told{h.Status, h.Checked}, n.event("recovered")
+		return told{Status: h.Status, Since: h.Checked}, n.event("recovered")
 	case !h.Status.Failing(), h.Status == before.Status, h.Held:
 		return before, nil
 	case h.Status == lifecycle.Degraded && n.degraded.After(h.Checked.Add(-interval/2)): // a booting node or a restarting pod recovers by itself
 		return before, nil
 	}
-	return told{h.Status, h.Since}, n.event("failed its probe")
+	return told{Status: h.Status, Since: h.Since}, n.event("failed its probe")
+}
+
+// findHardwareNews returns the faults for the ledger, and the event that names them if they have changed.
+func (n *node) findHardwareNews() (string, *store.Event) {
+	before := n.cluster.ledger[n.Name].Faults
+	if !n.health.Member || n.health.Held || !n.hardware.Knows(bmcreport.TopicFaults) {
+		return before, nil
+	}
+
+	faults := n.hardware.DescribeFaults()
+	if faults == "" || faults == before {
+		return faults, nil
+	}
+
+	e := n.event("has a hardware fault")
+	e.Health = string(lifecycle.Faulty)
+	e.Error = faults
+	e.Hint = verdict.PartsHint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name})
+
+	return faults, e
 }
 
 // event leaves the node in the state of its last job.
@@ -119,7 +147,7 @@ func (c *cluster) news() (told, *store.Event) {
 	case blind && before.Status == "":
 		h := healthFor(reasonNoNetwork, "")
 		h.Hint = reasons[reasonNoNetwork].hint.For(advice.Subject{Cluster: c.name})
-		return told{lifecycle.HealthUnknown, time.Now().UTC()}, healthEvent(c.name, "the health of its nodes is unknown", h)
+		return told{Status: lifecycle.HealthUnknown, Since: time.Now().UTC()}, healthEvent(c.name, "the health of its nodes is unknown", h)
 	case before.Status != "" && slices.ContainsFunc(c.nodes, (*node).answers):
 		return told{}, healthEvent(c.name, "its nodes are reachable again", healthFor("", ""))
 	}

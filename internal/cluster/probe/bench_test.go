@@ -45,9 +45,7 @@ func BenchmarkSweepOf1000NodesWith50Off(b *testing.B) {
 	s.prober.Follow(s.nodes, func() Sources {
 		return Sources{
 			Talos: func(inventory.Node, time.Duration) (Talos, error) { return quickSite{s}, nil },
-			Power: func(context.Context, inventory.Node) (bmc.Identity, error) {
-				return bmc.Identity{PowerState: bmc.Off}, nil
-			},
+			BMC:   func(context.Context, inventory.Node) (BMC, error) { return login{power: bmc.Off}, nil },
 		}
 	})
 

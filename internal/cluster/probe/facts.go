@@ -25,6 +25,12 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	if key, agrees, why := identity.Compare([]identity.Facts{n.Facts()}, n.behindBMC); key != "" && !agrees {
 		m.Swapped = why
 	}
+	if n.silent() && len(power.report.Known) > 0 {
+		m.Report = &power.report
+	}
+	if n.answers() && n.vitals.Stall.HasCause() {
+		m.Stall = new(n.vitals.Stall)
+	}
 	if object := n.object(); object != nil {
 		m.Heartbeat = object.Ready
 	}

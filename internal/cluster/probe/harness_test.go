@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/clock"
@@ -36,11 +37,14 @@ type site struct {
 	alarms   []talos.Alarm
 	events   []string // "node health", since the last call of expect
 	working  map[string]Work
+	// checksHardware lets the prober ask the BMCs of running nodes. Otherwise all logins are for silent ones.
+	checksHardware bool
 
 	mu                    sync.Mutex
 	answers               map[string]talos.Vitals // by address; any other is silent
 	lost                  map[string]int          // how many probes of an address are lost next
 	power                 bmc.PowerState
+	report                bmcreport.Reading
 	bmcErr, accessErr     error
 	logins, opens, probes int
 	asking, mostAtOnce    int
@@ -105,7 +109,11 @@ func (s *site) restart() {
 			return s.state.Tell(e)
 		},
 	}
-	s.prober.Follow(s.nodes, func() Sources { return Sources{Talos: s.open, Power: s.powerState} })
+	s.prober.Follow(s.nodes, func() Sources { return Sources{Talos: s.open, BMC: s.dial} })
+
+	if !s.checksHardware {
+		s.prober.began = time.Now().AddDate(1, 0, 0)
+	}
 }
 
 func (s *site) open(inventory.Node, time.Duration) (Talos, error) {
@@ -117,13 +125,28 @@ func (s *site) open(inventory.Node, time.Duration) (Talos, error) {
 
 func (*site) Redact(_ context.Context, _, message string) (string, error) { return message, nil }
 
-func (s *site) powerState(context.Context, inventory.Node) (bmc.Identity, error) {
+func (s *site) dial(context.Context, inventory.Node) (BMC, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.logins++; s.bmcErr != nil {
-		return bmc.Identity{}, s.bmcErr
+		return nil, s.bmcErr
 	}
-	return bmc.Identity{PowerState: s.power}, nil
+	return login{s.power, s.report}, nil
+}
+
+type login struct {
+	power  bmc.PowerState
+	report bmcreport.Reading
+}
+
+func (l login) Identify(context.Context) (bmc.Identity, error) {
+	return bmc.Identity{PowerState: l.power}, nil
+}
+func (l login) PowerState(context.Context) (bmc.PowerState, error) { return l.power, nil }
+func (login) Close(context.Context) error                          { return nil }
+
+func (l login) Examine(context.Context, bmcreport.Query) (bmcreport.Reading, error) {
+	return l.report, nil
 }
 
 func (s *site) Vitals(ctx context.Context, host string, _ func(identity.Facts) bool) talos.Vitals {

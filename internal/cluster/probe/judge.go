@@ -122,7 +122,8 @@ func (n *node) leftInMaintenance() bool {
 // judge concludes the health of each node from the answers of this sweep.
 func (p *Prober) judge() map[string]web.NodeHealth {
 	for _, n := range p.nodes {
-		n.notePower(p.power.of(n.ID()))
+		n.notePower(p.bmcs.of(n.ID()))
+		n.hardware = p.bmcs.recallHardware(n.ID()).Reading
 	}
 	results, blind := make(map[string]web.NodeHealth, len(p.nodes)), p.blind()
 	for _, c := range p.clusters {
@@ -130,7 +131,7 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 		// Work on a control plane can take etcd and the API away from the other nodes.
 		disturbed := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.controlPlane && n.working })
 		for _, n := range c.nodes {
-			power := p.power.of(n.ID())
+			power := p.bmcs.of(n.ID())
 			h := healthOf(findings[n.Name])
 			if !n.answers() {
 				h = n.healthWithoutAnswer(findings[n.Name], power, blind)
@@ -238,7 +239,7 @@ func (n *node) diagnose(power reading, blind bool) (reason, detail string) {
 		return reasonIncomplete, v.Err.Error()
 	case power.state == bmc.Off:
 		return reasonPoweredOff, ""
-	case blind && !power.isStarting():
+	case blind && !power.isStarting() && !power.report.IsBeforeBoot():
 		return reasonNoNetwork, ""
 	case n.object() != nil && n.object().Ready && time.Since(n.silentSince) > nodeGrace:
 		return reasonTalosSilent, ""
@@ -260,6 +261,8 @@ func (n *node) powerText(power reading) string {
 		return "its BMC did not report the power state: " + power.err.Error()
 	case power.state == "":
 		return "its BMC has not responded yet"
+	case power.report.IsBeforeBoot():
+		return power.report.Describe()
 	}
 	return "its BMC reports the power as " + string(power.state)
 }

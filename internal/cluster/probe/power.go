@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -19,13 +22,15 @@ const (
 	powerIntervals = 4
 	powerTimeout   = time.Minute
 	parallelBMCs   = 64
-	// bootTime is how long a server may take from its power-on to Talos. The self-test of much memory needs most of it.
-	bootTime = 10 * time.Minute
+	// examineWait is how much longer than powerWait a request waits for BMCs that have reported their power.
+	examineWait = 10 * time.Second
+	// longestLog is how far back the event log of a silent machine is read.
+	longestLog = 24 * time.Hour
 	// rebootTime is how long the node of a rollout may be silent before its BMC is asked.
 	rebootTime = 3 * time.Minute
 )
 
-// reading is what a BMC has said about the power.
+// reading is what a BMC has said about the machine of a silent node.
 type reading struct {
 	state bmc.PowerState
 	facts identity.Facts
@@ -33,9 +38,14 @@ type reading struct {
 	at    time.Time
 	// cameOn is the time of the first reading that was On after one that was Off.
 	cameOn time.Time
+	// report follows the other fields, and isExamining is true until then.
+	report      bmcreport.Reading
+	isExamining bool
 }
 
-func (r reading) isStarting() bool { return r.state == bmc.On && time.Since(r.cameOn) < bootTime }
+func (r reading) isStarting() bool {
+	return r.state == bmc.On && time.Since(r.cameOn) < diagnosis.BootTime
+}
 
 // follow returns the next reading.
 func (r reading) follow(answer bmc.Identity, err error) reading {
@@ -44,42 +54,93 @@ func (r reading) follow(answer bmc.Identity, err error) reading {
 		next.cameOn = next.at
 	}
 
+	next.isExamining = err == nil
+	if next.isExamining && next.state == r.state {
+		next.report = r.report
+	}
+
 	return next
 }
 
-// powerCache has the readings of silent nodes. A slow BMC does not delay a sweep: its answer is for the next one.
-type powerCache struct {
+// BMC is a login at the BMC of a node. *bmc.Client implements it.
+type BMC interface {
+	Identify(ctx context.Context) (bmc.Identity, error)
+	PowerState(ctx context.Context) (bmc.PowerState, error)
+	Examine(ctx context.Context, q bmcreport.Query) (bmcreport.Reading, error)
+	Close(ctx context.Context) error
+}
+
+type dialBMC = func(context.Context, inventory.Node) (BMC, error)
+
+// bmcCache has the readings of the BMCs. A slow one does not delay a sweep: its answer is for the next one.
+type bmcCache struct {
 	asking sync.WaitGroup
 
-	mu       sync.Mutex
-	turns    chan struct{}
-	readings map[string]reading // by the node's ID
+	mu                sync.Mutex
+	turns, checkTurns chan struct{}
+	// readings are of the silent nodes, and hardware of those that run. Both are by the node's ID.
+	readings map[string]reading
+	hardware map[string]hardwareCheck
 	underWay map[string]bool
 	// refused has the accounts whose password a BMC has refused. The pool would try it again every few minutes for as long
 	// as the node is down, which can lock the account (I10).
 	refused map[[2]string]error
 }
 
-// askBMCs reads the power state of the silent members, unless it is younger than maxAge. A hold keeps us off the BMC.
+func newBMCCache() *bmcCache {
+	return &bmcCache{
+		turns: make(chan struct{}, parallelBMCs), checkTurns: make(chan struct{}, parallelChecks),
+		readings: map[string]reading{}, hardware: map[string]hardwareCheck{}, underWay: map[string]bool{}, refused: map[[2]string]error{},
+	}
+}
+
+// askBMCs reads the machines of the silent members, unless their reading is younger than maxAge. A hold keeps us off the BMC.
 func (p *Prober) askBMCs(ctx context.Context, maxAge time.Duration) {
-	var answers []<-chan struct{}
+	onRequest := maxAge == 0
+	answers := p.checkHardware(ctx, onRequest)
 	outages := p.findOutages()
+
+	var asked []*node
+
 	for _, n := range p.nodes {
 		isOverdue := n.interrupted || outages[n.cluster] || time.Since(n.silentSince) > rebootTime
 		mayBeOff := !n.working || n.isInRollout() && isOverdue
 		wanted := n.silent() && n.member() && mayBeOff && n.known.Hold == nil && n.BMC.Address != ""
-		if answered := p.power.refresh(ctx, n.Node, wanted, maxAge, p.from.Power); answered != nil {
+		if answered := p.bmcs.refresh(ctx, n.Node, wanted, maxAge, n.askWhyDown(), p.from.BMC); answered != nil {
 			answers = append(answers, answered)
+			asked = append(asked, n)
 		}
 	}
-	waiting, cancel := context.WithTimeout(ctx, powerWait)
+
+	awaitAll(ctx, answers, powerWait)
+
+	// An operator rather waits a little longer than gets half an answer from a BMC that works.
+	isExamining := func(n *node) bool { return p.bmcs.of(n.ID()).isExamining }
+	if onRequest && slices.ContainsFunc(asked, isExamining) {
+		awaitAll(ctx, answers, examineWait)
+	}
+}
+
+func awaitAll(ctx context.Context, answers []<-chan struct{}, limit time.Duration) {
+	waiting, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	for _, answered := range answers {
 		select {
 		case <-answered:
 		case <-waiting.Done():
 		}
 	}
+}
+
+// askWhyDown reads the log from when the node was last seen. A command has never seen it.
+func (n *node) askWhyDown() bmcreport.Query {
+	since := time.Now().Add(-longestLog)
+	if n.host != "" && n.answered.After(since) {
+		since = n.answered
+	}
+
+	return bmcreport.AskWhyDown(since)
 }
 
 // findOutages returns the clusters with a silent member that no job explains. Their rollout may wait for a node that has lost
@@ -106,44 +167,109 @@ func (n *node) silent() bool {
 }
 
 // refresh starts a reading if one is due, and returns a channel that is closed at its end. Otherwise it returns nil.
-func (c *powerCache) refresh(ctx context.Context, n inventory.Node, wanted bool, maxAge time.Duration, ask func(context.Context, inventory.Node) (bmc.Identity, error)) <-chan struct{} {
+func (c *bmcCache) refresh(ctx context.Context, n inventory.Node, wanted bool, maxAge time.Duration, q bmcreport.Query, dial dialBMC) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.turns == nil {
-		c.turns, c.readings, c.underWay, c.refused = make(chan struct{}, parallelBMCs), map[string]reading{}, map[string]bool{}, map[[2]string]error{}
-	}
-	id, account := n.ID(), [2]string{n.BMC.Address, n.BMC.Username}
-	switch {
+
+	id := n.ID()
+
+	switch refusal := c.refused[accountOf(n)]; {
 	case !wanted:
 		delete(c.readings, id)
 		return nil
-	case c.refused[account] != nil:
-		c.readings[id] = reading{err: c.refused[account]}
+	case refusal != nil:
+		c.readings[id] = reading{err: refusal}
 		return nil
-	case c.underWay[id] || time.Since(c.readings[id].at) < maxAge:
+	case time.Since(c.readings[id].at) < maxAge:
 		return nil
 	}
-	c.underWay[id] = true
+
+	return c.start(ctx, id, c.turns, func(ctx context.Context) { c.readSilent(ctx, n, q, dial) })
+}
+
+// start returns nil if the work with that key is under way already. The caller holds the lock.
+func (c *bmcCache) start(ctx context.Context, key string, turns chan struct{}, work func(context.Context)) <-chan struct{} {
+	if c.underWay[key] {
+		return nil
+	}
+
+	c.underWay[key] = true
 	answered := make(chan struct{})
+
 	c.asking.Go(func() {
 		defer close(answered)
-		c.turns <- struct{}{} // the others end with ctx
-		defer func() { <-c.turns }()
+
+		turns <- struct{}{} // the others end with ctx
+		defer func() { <-turns }()
+
 		ctx, cancel := context.WithTimeout(ctx, powerTimeout)
 		defer cancel()
-		answer, err := ask(ctx, n)
+
+		work(ctx)
+
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if errors.Is(err, bmc.ErrUnauthorized) && !errors.Is(err, bmc.ErrNotTried) { // the pool tries it again after its pause
-			c.refused[account] = err
-		}
-		c.readings[id] = c.readings[id].follow(answer, err)
-		delete(c.underWay, id)
+
+		delete(c.underWay, key)
 	})
+
 	return answered
 }
 
-func (c *powerCache) of(id string) reading {
+// readSilent stores the power state before it examines the machine, which takes a slow BMC much longer.
+func (c *bmcCache) readSilent(ctx context.Context, n inventory.Node, q bmcreport.Query, dial dialBMC) {
+	var machine bmc.Identity
+
+	client, err := dial(ctx, n)
+	if err == nil {
+		defer func() { _ = client.Close(ctx) }() // a failed logout does not change the answer
+
+		machine, err = identify(ctx, client)
+	}
+
+	c.mu.Lock()
+	c.noteRefusal(n, err)
+	c.readings[n.ID()] = c.readings[n.ID()].follow(machine, err)
+	c.mu.Unlock()
+
+	if err != nil {
+		return
+	}
+
+	report, _ := client.Examine(ctx, q) // what it could not read is unknown
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if r, isWanted := c.readings[n.ID()]; isWanted {
+		r.report = report
+		r.isExamining = false
+		c.readings[n.ID()] = r
+	}
+}
+
+// identify falls back to the power state, which a BMC may report although it cannot list its serials.
+func identify(ctx context.Context, client BMC) (bmc.Identity, error) {
+	machine, err := client.Identify(ctx)
+	if err == nil || errors.Is(err, bmc.ErrUnreachable) || errors.Is(err, bmc.ErrUnauthorized) {
+		return machine, err
+	}
+
+	state, err := client.PowerState(ctx)
+
+	return bmc.Identity{PowerState: state}, err
+}
+
+func accountOf(n inventory.Node) [2]string { return [2]string{n.BMC.Address, n.BMC.Username} }
+
+// noteRefusal leaves a password that was not even tried to the pool, which tries it after its pause. The caller holds the lock.
+func (c *bmcCache) noteRefusal(n inventory.Node, err error) {
+	if errors.Is(err, bmc.ErrUnauthorized) && !errors.Is(err, bmc.ErrNotTried) {
+		c.refused[accountOf(n)] = err
+	}
+}
+
+func (c *bmcCache) of(id string) reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.readings[id]
@@ -151,12 +277,20 @@ func (c *powerCache) of(id string) reading {
 
 // RetryPasswords allows one more try of each password that a BMC has refused, because a person may have corrected it.
 func (p *Prober) RetryPasswords() {
-	p.power.mu.Lock()
-	defer p.power.mu.Unlock()
-	clear(p.power.refused)
+	if p.bmcs == nil {
+		return
+	}
 
-	maps.DeleteFunc(p.power.readings, func(_ string, r reading) bool { return r.err != nil })
+	p.bmcs.mu.Lock()
+	defer p.bmcs.mu.Unlock()
+	clear(p.bmcs.refused)
+
+	maps.DeleteFunc(p.bmcs.readings, func(_ string, r reading) bool { return r.err != nil })
 }
 
 // Wait returns when no BMC is being asked any more. The context of the last sweep should have ended.
-func (p *Prober) Wait() { p.power.asking.Wait() }
+func (p *Prober) Wait() {
+	if p.bmcs != nil {
+		p.bmcs.asking.Wait()
+	}
+}

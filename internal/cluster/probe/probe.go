@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/systempods"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/clock"
@@ -55,8 +55,8 @@ type Talos interface {
 type Sources struct {
 	// Talos may run sops or a command, so its result is kept. It returns nil if the inventory names no credentials.
 	Talos func(n inventory.Node, timeout time.Duration) (Talos, error)
-	// Power asks the BMC of a node for the power state, and for the serials of its machine. Those may be missing.
-	Power func(context.Context, inventory.Node) (bmc.Identity, error)
+	// BMC logs in to the BMC of a node.
+	BMC func(context.Context, inventory.Node) (BMC, error)
 	// Leases returns the addresses that our DHCP gave to each MAC, the latest first. It may be nil.
 	Leases func() map[string][]netip.Addr
 }
@@ -94,7 +94,8 @@ type Prober struct {
 	opened   time.Time // when from was made
 	nodes    []*node
 	clusters map[string]*cluster
-	power    powerCache
+	bmcs     *bmcCache
+	began    time.Time // of the first Follow
 }
 
 // node is what the prober keeps of a node between sweeps, and what the current sweep has found.
@@ -112,6 +113,8 @@ type node struct {
 	behindBMC identity.Facts
 	degraded  time.Time // since when it has been Degraded in each sweep
 	health    web.NodeHealth
+	// hardware is the last reading that knew its faults.
+	hardware bmcreport.Reading
 
 	known   machines.Found
 	record  store.Node
@@ -127,6 +130,11 @@ type node struct {
 
 // Follow sets the nodes of the inventory, of which those of the site are probed. sources is called again when credentials are to be read anew.
 func (p *Prober) Follow(nodes []inventory.Node, sources func() Sources) {
+	if p.bmcs == nil {
+		p.bmcs = newBMCCache()
+		p.began = time.Now()
+	}
+
 	before, clusters := make(map[string]*node, len(p.nodes)), map[string]*cluster{}
 	for _, n := range p.nodes {
 		before[n.ID()] = n

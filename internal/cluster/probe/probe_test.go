@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -331,7 +332,7 @@ func TestARequestedSweepSeesAPowerOnAtOnce(t *testing.T) {
 			s.t.Errorf("after the power-on: %+v", h)
 		}
 
-		s.sweeps(int(bootTime/interval) + 1)
+		s.sweeps(int(diagnosis.BootTime/interval) + 1)
 		if h := s.health["prod/n1"]; h.Machine.Starting {
 			s.t.Errorf("after the time of a boot: %+v", h)
 		}

@@ -65,6 +65,9 @@ func (c *cluster) buildObservation() verdict.Observation {
 		seen.Talos.Reached = n.answers()
 		seen.Held = n.known.Hold != nil && !n.known.Hold.Removed
 		seen.Foreign = n.foreign
+		if n.answers() { // otherwise the diagnosis has its faults
+			seen.Hardware = n.hardware
+		}
 		if object := n.object(); object != nil {
 			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours && !n.working}
 		}

@@ -1,0 +1,210 @@
+package cli_test
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+func (s upgradeSite) undergo(node string, events ...string) {
+	s.t.Helper()
+
+	for _, event := range events {
+		if err := s.machine(node).Undergo(s.t.Context(), event); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
+func (s upgradeSite) rebootWorker(args ...string) result {
+	s.t.Helper()
+
+	return s.provision(slices.Concat([]string{"reboot", "--node", "node-02", "--no-drain", "--yes"}, args)...)
+}
+
+func mentions(text string) func(store.Event) bool {
+	return func(e store.Event) bool { return strings.Contains(e.Message, text) }
+}
+
+func TestARolloutQuotesTheBMCOfAServerThatStopsInPOST(t *testing.T) {
+	t.Parallel()
+
+	s := running(t, 1, 1, nil)
+	s.undergo("node-02", fleet.DIMMFault)
+	s.rebootWorker("--dry-run").says(t, exitDone, fleet.FailedDIMM)
+
+	r := s.rebootWorker("--powercycle", "--reboot-timeout", "2s", "-o", "json")
+	failure := wantFailure(t, eventsOf(t, r.out), upgrade.VerdictGone, fleet.FailedDIMM)
+	if strings.Contains(failure.Hint, "--bmc-rescue") {
+		t.Errorf("the advice is a power cycle: %s", failure.Hint)
+	}
+
+	s.provision("cluster", "health").says(t, exitFailed, fleet.FailedDIMM, "provision console node-02")
+	s.wantHarmed()
+}
+
+func TestI30ARescueLeavesThePowerOnDuringAFirmwareUpdate(t *testing.T) {
+	t.Parallel()
+
+	s := running(t, 1, 1, nil)
+	s.undergo("node-02", fleet.UpdateStaging)
+
+	r := s.rebootWorker("--powercycle", "--bmc-rescue", "--reboot-timeout", "2s", "-o", "json")
+	wantFailure(t, eventsOf(t, r.out), upgrade.VerdictGone, "Firmware Update: BIOS")
+	s.provision("bmc", "power", "cycle", "--node", "node-02", "--yes").says(t, exitRefused, "Firmware Update: BIOS")
+	s.wantHarmed()
+
+	s.undergo("node-02", fleet.UpdateEnd)
+	s.provision("reboot", "--continue", "--no-drain", "--yes").says(t, exitDone)
+	s.wantHarmed()
+}
+
+func TestAHookAndARebootRollOutFirmware(t *testing.T) {
+	t.Parallel()
+
+	s := running(t, 1, 1, nil)
+	m := s.machine("node-02")
+	staged := filepath.Join(t.TempDir(), "staged")
+
+	writeFile(t, s.addScriptedHook().before, `echo "$PROVISION_NODE" >`+staged)
+	s.undergo("node-02", fleet.UpdateStaging)
+
+	run := startCommand(t, append(strings.Fields("reboot --cluster prod --exclude node-01 --powercycle --no-drain --yes -o json --config"), s.ConfigFile())...)
+	s.awaitMachine("the update", func() bool { return m.BMC().Trouble().Update != "" })
+
+	if got := textOf(t, staged); got != "node-02\n" {
+		t.Errorf("the hook has staged the update for %q", got)
+	}
+
+	s.undergo("node-02", fleet.UpdateEnd)
+
+	if status := run.end(); status != exitDone {
+		t.Errorf("exit status %d", status)
+	}
+}
+
+func TestI30AnInstallationWaitsForTheEndOfAFirmwareUpdate(t *testing.T) {
+	t.Parallel()
+	needs.E2E(t, "waits for the next reading of the BMC")
+
+	s := upgradeSite{t, newClusters(t, nil, one)}
+	m := s.machine("node-01")
+
+	s.undergo("node-01", fleet.UpdateStaging)
+	s.provision("bmc", "power", "on", "--node", "node-01", "--yes").says(t, exitDone)
+	s.awaitMachine("the update", func() bool { return m.BMC().Trouble().Update != "" })
+
+	run := startProcessOn(t, s.Fleet, "prod")
+	run.await("the wait for the update", mentions("Firmware Update: BIOS"))
+	s.undergo("node-01", fleet.UpdateEnd)
+
+	if status := run.end(); status != exitDone || m.CutUpdates() != 0 {
+		t.Errorf("exit status %d, after %d interrupted updates", status, m.CutUpdates())
+	}
+}
+
+func TestAPOSTFailureAfterTheInstallerIsNotBlamedOnTheBootOrder(t *testing.T) {
+	t.Parallel()
+
+	s := upgradeSite{t, newClusters(t, nil, one)}
+	s.provision("install", "--yes", "--until", "maintenance").says(t, exitDone)
+	s.undergo("node-01", fleet.DIMMFault)
+	s.provision("install", "--yes", "--until", "configured").says(t, exitDone)
+	s.awaitMachine("the self-test", func() bool { return s.machine("node-01").Progress() == redfishtest.SelfTest })
+	edit(t, s.Fleet, "provision.yaml", "installTimeout: 2m", "installTimeout: 2s")
+
+	_, events := provisionCluster(t, s.Fleet, "prod")
+	if e := events["node-01"]; !strings.Contains(e.Error, fleet.FailedDIMM) || strings.Contains(e.Error+e.Hint, "boot order") {
+		t.Errorf("the failure is %+v", e)
+	}
+}
+
+func TestTheHardwareOfANodeBeginsWithItsDeadDrive(t *testing.T) {
+	t.Parallel()
+
+	s := running(t, 1, 1, nil)
+	s.undergo("node-02", fleet.DataDiskFault)
+
+	s.provision("describe", "node-02", "--hardware").says(t, exitDone, "Critical", fleet.FailedDrive)
+	s.provision("plan").says(t, exitDone, fleet.FailedDrive)
+	s.rebootWorker().says(t, exitDone, fleet.FailedDrive)
+	s.rebootWorker("--dry-run").says(t, exitDone, fleet.FailedDrive) // now the state identifies the machine
+}
+
+func TestAFailedVolumeIsNamedByTheRolloutAndByHealth(t *testing.T) {
+	t.Parallel()
+
+	const volume = "/dev/vdc-1"
+
+	s := running(t, 1, 1, func(m *fleet.Machine) { m.AddDisk("/dev/vdc") })
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosconfig:", "configPatches: [../../p.yaml]\ntalosconfig:")
+	put(t, s.Fleet, "p.yaml", "machine: {disks: [{device: /dev/vdc, partitions: [{mountpoint: /var/mnt/data}]}]}\n")
+	s.apply("--node", "node-02").says(t, exitDone)
+
+	s.undergo("node-02", fleet.DataDiskFault)
+	r := s.rebootWorker("--verify-timeout", "5s", "-o", "json")
+	wantFailure(t, eventsOf(t, r.out), upgrade.VerdictNotReady, volume)
+	s.provision("cluster", "health").says(t, exitFailed, volume, "input/output error")
+
+	s.undergo("node-02", fleet.DataDiskRepair)
+	s.provision("reboot", "--continue", "--no-drain", "--yes").says(t, exitDone)
+}
+
+func TestAnInstallationQuotesAFailedPullAndRebootsTheNodeThatHasGivenUp(t *testing.T) {
+	t.Parallel()
+
+	s := upgradeSite{t, newClusters(t, func(m *fleet.Machine) { m.Faults.PullTimeout = time.Millisecond }, one)}
+	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
+	edit(t, s.Fleet, "provision.yaml", "readyTimeout: 2m", "readyTimeout: 5s")
+	s.undergo("node-01", fleet.MirrorOutage)
+
+	s.provision("install", "--yes").says(t, exitFailed, "no route to host", "/etcd:")
+
+	s.undergo("node-01", fleet.MirrorRecovery)
+	edit(t, s.Fleet, "provision.yaml", "readyTimeout: 5s", "readyTimeout: 2m")
+	s.provision("install", "--yes").says(t, exitDone)
+	wantBootSources(t, s.machine("node-01"), "network", "disk", "disk")
+}
+
+func TestI9ThePlanOfARebootNamesPendingBIOSSettingsWithoutTheirValues(t *testing.T) {
+	t.Parallel()
+
+	const (
+		pending = "/redfish/v1/Pending"
+		secret  = "hunter2"
+	)
+
+	profile := redfishtest.Generic().Showing("Bios", redfishtest.Document{
+		"Attributes":        redfishtest.Document{"IscsiChapSecret": ""},
+		"@Redfish.Settings": redfishtest.Document{"SettingsObject": redfishtest.Document{"@odata.id": pending}},
+	})
+	profile.Extra = append(profile.Extra, redfishtest.Extra{
+		Path: pending, Document: redfishtest.Document{"Attributes": redfishtest.Document{"IscsiChapSecret": secret}},
+	})
+
+	r := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, Profile: profile}).rebootWorker("--dry-run")
+	r.says(t, exitDone, string(upgrade.CodeBIOSPending), "IscsiChapSecret", "--powercycle")
+
+	if strings.Contains(r.out, secret) {
+		t.Errorf("the plan shows the value: %s", r.out)
+	}
+}
+
+func TestHealthNotesBIOSVersionsThatDifferWithinAModel(t *testing.T) {
+	t.Parallel()
+
+	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, Kubernetes: true, TalosVersion: after, Adjust: func(m *fleet.Machine) {
+		m.BIOSVersion = "1.13." + m.Name[len(m.Name)-1:]
+	}})
+
+	s.verdictIs(health.Healthy, "bios-differs")
+}

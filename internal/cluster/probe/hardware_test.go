@@ -1,0 +1,103 @@
+package probe
+
+import (
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/store"
+)
+
+var (
+	noFault   = bmcreport.Reading{Known: []bmcreport.Topic{bmcreport.TopicFaults}}
+	deadDrive = bmcreport.Reading{Known: noFault.Known, Faults: []bmcreport.Fault{{Severity: bmcreport.Critical, Part: "drive Bay 3"}}}
+)
+
+const sweepsAnHour = int(time.Hour / interval)
+
+func withHardwareChecks(t *testing.T, size int, test func(*site)) {
+	t.Helper()
+
+	withSite(t, size, func(s *site) {
+		s.checksHardware = true
+		s.restart()
+		test(s)
+	})
+}
+
+func (s *site) setBMCs(report bmcreport.Reading, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.report = report
+	s.bmcErr = err
+}
+
+func (s *site) wantFaultyNodes(want int) {
+	s.t.Helper()
+
+	if got := s.clusters[0].ListHardwareFaults(); len(got) != want {
+		s.t.Errorf("the faults are %+v, want %d", got, want)
+	}
+}
+
+func TestI10TheBMCOfAHealthyNodeIsAskedOnceAnHour(t *testing.T) {
+	withHardwareChecks(t, 3, func(s *site) {
+		s.setBMCs(noFault, nil)
+		s.sweeps(3 * sweepsAnHour)
+		s.prober.Wait()
+
+		if s.logins != 9 {
+			s.t.Errorf("three BMCs had %d logins in three hours", s.logins)
+		}
+		s.wantFaultyNodes(0)
+		s.expect()
+	})
+}
+
+func TestAHardwareFaultIsAnnouncedOnceAndLeavesTheNodeHealthy(t *testing.T) {
+	withHardwareChecks(t, 1, func(s *site) {
+		s.setBMCs(deadDrive, nil)
+		s.sweeps(sweepsAnHour + 5)
+		s.wantFaultyNodes(1)
+		s.is("n0", "Healthy/")
+		s.expect("n0 Faulty")
+
+		s.prober.Wait()
+		s.restart()
+		s.sweeps(5)
+		s.wantFaultyNodes(1)
+		s.expect()
+	})
+}
+
+func TestI14OnlyAnAnswerEndsAHardwareFault(t *testing.T) {
+	withHardwareChecks(t, 1, func(s *site) {
+		s.setBMCs(deadDrive, nil)
+		s.sweeps(5)
+
+		s.setBMCs(noFault, bmc.ErrUnreachable)
+		s.sweeps(2 * sweepsAnHour)
+		s.wantFaultyNodes(1)
+
+		s.setBMCs(noFault, nil)
+		s.must(s.prober.SweepOnRequest(s.t.Context(), interval))
+		s.wantFaultyNodes(0)
+	})
+}
+
+func TestI10HardwareChecksSpareBusyNodesAndRefusedPasswords(t *testing.T) {
+	withHardwareChecks(t, 3, func(s *site) {
+		s.setBMCs(noFault, bmc.ErrUnauthorized)
+		s.working = map[string]Work{"prod/n1": Active}
+		s.must(machines.Hold(s.state, s.nodes[2], store.Hold{Reason: "new memory"}))
+		s.sweeps(3 * sweepsAnHour)
+		s.prober.Wait()
+
+		if s.logins != 1 {
+			s.t.Errorf("%d logins, want one for n0", s.logins)
+		}
+	})
+}
