@@ -66,7 +66,7 @@ func checkBMCs(ctx context.Context, h *host) []Finding {
 		return nil
 	}
 	summary := ok("", fmt.Sprintf("%d of %d BMCs can be reached", len(targets)-len(bad), len(targets)))
-	if len(targets) > 1 && len(bad) == len(targets) {
+	if len(bad) == len(targets) {
 		hint := "check that this host has a route to the BMCs' network, and that TCP 443 is open"
 		if answers.Load() {
 			hint = "the network is not the only cause: see the hint for each BMC"

@@ -116,7 +116,7 @@ func TestEveryBMCIsReachedAndItsCertificateJudged(t *testing.T) {
 			switch {
 			case tc.says == "" && (len(found) != 1 || found[0].Message != "1 of 1 BMCs can be reached"):
 				t.Errorf("found %+v", found)
-			case tc.says != "" && (len(found) != 2 || found[1].Result != Fail || !strings.Contains(found[1].Message, tc.says)):
+			case tc.says != "" && (len(found) != 2 || found[0].Result != Fail || found[1].Result != Fail || !strings.Contains(found[1].Message, tc.says)):
 				t.Errorf("found %+v, want: %s", found, tc.says)
 			}
 			for _, f := range found {
