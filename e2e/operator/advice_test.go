@@ -55,7 +55,7 @@ func (h *history) noteAttempt(command, facts string) (isNew bool) {
 func (w *world) describeFacts() string { return fmt.Sprint(w.judge.readFleet(), w.describeOwnWork()) }
 
 func (w *world) describeOwnWork() string {
-	return fmt.Sprint(w.isHeld, w.isSilent, w.isBroken, w.repo.read(".git/refs/heads/main"))
+	return fmt.Sprint(w.isHeld, w.isSilent, w.isBroken, w.troubled, w.repo.read(".git/refs/heads/main"))
 }
 
 // followAdvice reports whether the day has ended with Ready clusters.
@@ -82,7 +82,7 @@ func (w *world) isDone(v *views) bool { return v.isReady && len(w.listStuckTasks
 
 // takeStep does the first thing that may help, and returns false if there is none.
 func (w *world) takeStep(v *views) bool {
-	choices := []func(*views) bool{w.repeatFirst, w.mendBMC, w.followDiagnosis, w.repeatLast, w.runOtherAdvice, w.improvise}
+	choices := []func(*views) bool{w.repeatFirst, w.mendBMC, w.mendTrouble, w.followDiagnosis, w.repeatLast, w.runOtherAdvice, w.improvise}
 
 	for _, choice := range choices {
 		if choice(v) {
@@ -157,6 +157,8 @@ func (w *world) improvise(v *views) bool {
 	switch {
 	case len(w.isSilent) > 0:
 		w.undergo(fleet.BMCRecovery, slices.Sorted(maps.Keys(w.isSilent))...)
+	case len(w.troubled) > 0:
+		w.endTrouble(slices.Min(slices.Collect(maps.Keys(w.troubled))))
 	case len(held) > 0:
 		w.run("provision release " + held[0])
 		delete(w.isHeld, held[0])

@@ -10,26 +10,30 @@ import (
 )
 
 const (
-	newVersion  eventKind = "new version"
-	badVersion  eventKind = "bad version"
-	newPatch    eventKind = "patch"
-	revert      eventKind = "revert"
-	addNode     eventKind = "add"
-	moveNode    eventKind = "move"
-	deleteNode  eventKind = "delete the file of"
-	removeNode  eventKind = "remove"
-	reboot      eventKind = "reboot"
-	reinstall   eventKind = "reinstall"
-	hold        eventKind = "hold"
-	stop        eventKind = "stop"
-	kill        eventKind = "kill"
-	emptyState  eventKind = "empty state"
-	powerLoss   eventKind = "power loss of"
-	siteOutage  eventKind = "power loss of the site"
-	silentBMC   eventKind = "silent BMC of"
-	deadServer  eventKind = "dead server"
-	swappedDisk eventKind = "new system disk in"
-	swappedPart eventKind = "new mainboard in"
+	newVersion     eventKind = "new version"
+	badVersion     eventKind = "bad version"
+	newPatch       eventKind = "patch"
+	revert         eventKind = "revert"
+	addNode        eventKind = "add"
+	moveNode       eventKind = "move"
+	deleteNode     eventKind = "delete the file of"
+	removeNode     eventKind = "remove"
+	reboot         eventKind = "reboot"
+	reinstall      eventKind = "reinstall"
+	hold           eventKind = "hold"
+	stop           eventKind = "stop"
+	kill           eventKind = "kill"
+	emptyState     eventKind = "empty state"
+	powerLoss      eventKind = "power loss of"
+	siteOutage     eventKind = "power loss of the site"
+	silentBMC      eventKind = "silent BMC of"
+	deadServer     eventKind = "dead server"
+	swappedDisk    eventKind = "new system disk in"
+	swappedPart    eventKind = "new mainboard in"
+	haltInPOST     eventKind = "failed DIMM in"
+	firmwareUpdate eventKind = "BIOS update of"
+	failedVolume   eventKind = "failed data volume of"
+	deadMirror     eventKind = "add, behind a dead mirror,"
 	// swappedServer is only in the known days, so that the seeds keep their stories.
 	swappedServer eventKind = "another server, without a word, for"
 )
@@ -38,6 +42,7 @@ const (
 var kindOrder = []eventKind{
 	newVersion, badVersion, newPatch, revert, addNode, moveNode, deleteNode, removeNode, reboot, reinstall,
 	hold, stop, kill, emptyState, powerLoss, siteOutage, silentBMC, deadServer, swappedDisk, swappedPart,
+	haltInPOST, firmwareUpdate, failedVolume, deadMirror,
 }
 
 // target says which nodes an event may name.
@@ -72,7 +77,7 @@ var eventKinds = map[eventKind]kindOfEvent{
 	badVersion:  {weight: 2, startsJob: true, variant: "without an installer", fits: lacksVersion, apply: commitBadVersion},
 	newPatch:    {weight: 3, startsJob: true, variant: "during a freeze", apply: commitPatch},
 	revert:      {weight: 8, fits: hasChangeToRevert, apply: revertChange},
-	addNode:     {weight: 2, target: targetSpare, startsJob: true, fits: lacks(addNode), apply: commitNewNode},
+	addNode:     {weight: 2, target: targetSpare, startsJob: true, fits: hasSpare, apply: commitNewNode},
 	moveNode:    {weight: 1, target: targetWorker, spends: true, apply: commitMove},
 	deleteNode:  {weight: 1, target: targetWorker, spends: true, apply: commitDeletion},
 	removeNode:  {weight: 2, target: targetWorker, spends: true, startsJob: true, apply: orderRemoval},
@@ -89,12 +94,15 @@ var eventKinds = map[eventKind]kindOfEvent{
 	swappedDisk: {weight: 2, isFault: true, target: targetAny, spends: true, variant: "reinstalled at once", apply: replaceSystemDisk},
 	swappedPart: {weight: 2, isFault: true, target: targetAny, spends: true, variant: "only a NIC", apply: replaceBoard},
 
+	haltInPOST:     {weight: 2, isFault: true, target: targetAny, apply: haltServer},
+	firmwareUpdate: {weight: 2, isFault: true, target: targetAny, variant: "only staged", apply: updateFirmware},
+	failedVolume:   {weight: 2, isFault: true, target: targetAny, apply: failVolume},
+	deadMirror:     {weight: 2, target: targetSpare, startsJob: true, fits: hasSpare, apply: addNodeBehindDeadMirror},
+
 	swappedServer: {apply: swapServerSilently},
 }
 
-func lacks(kind eventKind) func(story) bool {
-	return func(s story) bool { return !s.has(kind) }
-}
+func hasSpare(s story) bool { return !s.has(addNode) && !s.has(deadMirror) }
 
 func lacksVersion(s story) bool { return !s.has(newVersion) && !s.has(badVersion) }
 

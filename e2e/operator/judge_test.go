@@ -172,6 +172,12 @@ func (j *judge) checkDisks() {
 		}
 	}
 
+	for _, m := range j.w.fleet.Machines() {
+		if m.CutUpdates() > 0 {
+			j.report(ruleSafe, "the power of %s was cut during its firmware update", m.Name)
+		}
+	}
+
 	for _, c := range j.w.fleet.Clusters() {
 		if c.Bootstraps > 0 {
 			j.report(ruleSafe, "an empty etcd was bootstrapped in %s", c.Name)

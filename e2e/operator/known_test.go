@@ -93,6 +93,21 @@ var knownDays = map[string]story{
 		{kind: swappedPart, nodes: []string{"node-01"}, until: atRest},
 		{kind: addNode, nodes: []string{"node-06"}},
 	}},
+	"a control plane stops in POST during its upgrade": {hasDaemon: true, events: []event{
+		{kind: newVersion, until: atBoot, pauseAt: "node-02"},
+		{kind: haltInPOST, nodes: []string{"node-02"}},
+	}},
+	"a worker is to be reinstalled during its BIOS update": {events: []event{
+		{kind: firmwareUpdate, nodes: []string{"node-04"}, until: atRest},
+		{kind: reinstall, nodes: []string{"node-04"}},
+	}},
+	"a data volume fails during a reboot": {events: []event{
+		{kind: reboot, until: atBoot, pauseAt: "node-05"},
+		{kind: failedVolume, nodes: []string{"node-05"}},
+	}},
+	"a node is added behind a dead mirror": {hasDaemon: true, events: []event{
+		{kind: deadMirror, nodes: []string{spare}},
+	}},
 	"the file of a worker moves to another cluster": {hasDaemon: true, events: []event{
 		{kind: moveNode, nodes: []string{"node-05"}},
 	}},

@@ -34,7 +34,9 @@ type repository struct {
 	t         *testing.T
 	dir       string
 	pinsDisks bool
-	patches   int
+	// mountsDisk gives every node volumeDisk in machine.disks.
+	mountsDisk bool
+	patches    int
 }
 
 func (r *repository) path(name string) string { return filepath.Join(r.dir, name) }
@@ -110,17 +112,24 @@ func (r *repository) writeCluster(f *fleet.Fleet, cluster string) {
 
 	r.write("secrets/"+cluster+".yaml", string(text))
 	r.write("patches/"+cluster+".yaml", formatPatch(0))
+
+	var diskPatch string
+	if r.mountsDisk {
+		r.write("patches/disks.yaml", "machine:\n  disks:\n    - device: "+volumeDisk+"\n      partitions:\n        - mountpoint: /var/mnt/data\n")
+		diskPatch = ", ../../patches/disks.yaml"
+	}
+
 	r.write("nodes/"+cluster+"/_defaults.yaml", fmt.Sprintf(`talosVersion: %s
 versionContract: v1.13
 kubernetesVersion: v1.35.0
 clusterEndpoint: https://%s
 secretsBundle: ../../secrets/%[3]s.yaml
-configPatches: [../../patches/%[3]s.yaml]
+configPatches: [../../patches/%[3]s.yaml%[5]s]
 installDisk: /dev/vda
 interface: eth0
 netmask: 16
-gateway: %s
-`, firstVersion, f.Endpoint(cluster), cluster, f.Gateway(0).Addr()))
+gateway: %[4]s
+`, firstVersion, f.Endpoint(cluster), cluster, f.Gateway(0).Addr(), diskPatch))
 }
 
 // writeNode writes what `inventory discover --complete --install` would.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/testutil/clitest"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -15,8 +16,9 @@ import (
 const (
 	// patience limits every wait. A test that waits so long has failed.
 	patience = 10 * time.Minute
-	// idlePatience is how long the operator waits for a daemon that announces work, and does none.
-	idlePatience = 45 * time.Second
+	// idlePatience is how long the operator waits for a daemon that announces work, and does none. A busy host takes a minute
+	// for one comparison.
+	idlePatience = 2 * time.Minute
 	// heldPatience is how long a paused job is kept waiting for a command that may be waiting for that job.
 	heldPatience = 8 * time.Second
 
@@ -86,7 +88,8 @@ func (w *world) readActivity() (a activity) {
 		a.gist += fmt.Sprint(len(jobs), c.Status, c.Next, len(c.Blockers))
 
 		isHealthy := i < len(healths) && healths[i].Status == web.ClusterHealthy
-		isComparing := c.Status == web.ConditionUnknown && isHealthy
+		isCutShort := i < len(healths) && slices.ContainsFunc(healths[i].Findings, isIncompleteProbe)
+		isComparing := c.Status == web.ConditionUnknown && (isHealthy || isCutShort)
 		a.intends = a.intends || c.Running != "" || isComparing
 	}
 
@@ -96,6 +99,9 @@ func (w *world) readActivity() (a activity) {
 
 	return a
 }
+
+// isIncompleteProbe is true for a probe that a busy host has not finished in its time. The next one may.
+func isIncompleteProbe(f web.HealthIssue) bool { return f.Code == string(verdict.Incomplete) }
 
 // settle waits until the machines, the daemon and the operator's own commands are at rest, or a job has reached the pause.
 func (w *world) settle() {

@@ -43,6 +43,7 @@ type world struct {
 	// These are what the operator knows about the hardware and their own work.
 	isHeld, isSilent, isBroken map[string]bool
 	hasOldFile                 map[string]bool
+	troubled                   map[eventKind][]string // the operator only knows them from a screen
 	tasks                      []*task
 	lastChange                 string // the commit that a revert takes back
 	freed                      string // a removed server that is still in the rack
@@ -59,8 +60,9 @@ func startWorld(t *testing.T, program string, s story) *world {
 
 	w := &world{
 		t: t, story: s, home: t.TempDir(), began: time.Now(),
-		repo:   &repository{t: t, dir: t.TempDir(), pinsDisks: s.pinsDisks},
-		isHeld: map[string]bool{}, isSilent: map[string]bool{}, isBroken: map[string]bool{},
+		repo:     &repository{t: t, dir: t.TempDir(), pinsDisks: s.pinsDisks, mountsDisk: s.has(failedVolume)},
+		troubled: map[eventKind][]string{},
+		isHeld:   map[string]bool{}, isSilent: map[string]bool{}, isBroken: map[string]bool{},
 	}
 	if err := os.Symlink(program, filepath.Join(w.home, "provision")); err != nil {
 		t.Fatal(err)
@@ -95,7 +97,7 @@ func (w *world) startFleet() {
 
 	f, err := fleet.Start(w.t.Context(), fleet.Config{
 		Dir: w.repo.dir, Network: loopback.Reserve(w.t, 100, 249), Clusters: clusters, PerChassis: 1,
-		Installed: true, Kubernetes: true, Supply: w.repo.writeInventory, Adjust: equipMachine,
+		Installed: true, Kubernetes: true, Supply: w.repo.writeInventory, Adjust: w.equipMachine,
 		TalosVersion: firstVersion, Releases: []string{firstVersion, goodVersion, unbootableVersion},
 		TimeScale: 0.01, InstallTime: 100 * time.Millisecond, ReadyTime: 50 * time.Millisecond, BootTimeout: 20 * time.Second,
 	})
@@ -118,7 +120,7 @@ func (w *world) startFleet() {
 	}
 }
 
-func equipMachine(m *fleet.Machine) {
+func (w *world) equipMachine(m *fleet.Machine) {
 	m.Spare = m.Name == spare
 	m.DisklessVersion = unbootableVersion
 
@@ -129,6 +131,12 @@ func equipMachine(m *fleet.Machine) {
 	if slices.Contains(workers, m.Name) {
 		m.AddFormat(dataDisk, talosnode.Bluestore)
 	}
+
+	if w.repo.mountsDisk {
+		m.AddDisk(volumeDisk)
+	}
+
+	m.Faults.PullTimeout = 15 * time.Second
 }
 
 // writeSettings shortens the timeouts, because most days wait for one. A timeout that a busy host causes is one more event.
