@@ -10,6 +10,7 @@ var rules = []rule{
 	{page: "docs/reference/cli/*", match: re(`.*`), way: elsewhere, by: "TestEveryCommandOfTheDocumentationParses"},
 
 	{page: "docs/nodes.md#move-a-node-to-another-cluster", match: re(`.*`), way: elsewhere, by: "TestAWorkerWhoseFileHasMovedLeavesItsOldClusterAndJoinsTheNewOne"},
+	{page: "docs/reference/bmc-behaviour.md#roll-out-firmware", match: re(`.*`), way: elsewhere, by: "TestAHookAndARebootRollOutFirmware"},
 	{page: "docs/storage.md", match: re(`.*`), way: elsewhere, by: "TestI27DegradedDataNeedsConsentAndIsStillAwaited"},
 	{page: "docs/nodes.md", match: re(`.*`), way: elsewhere, by: "TestEveryProcedureForNodesEndsHealthyAndKeepsTheDataDisks"},
 	{page: "docs/operations.md#move-to-another-host", match: re(`.*`), way: elsewhere, by: "TestEveryProcedureForNodesEndsHealthyAndKeepsTheDataDisks"},
