@@ -65,7 +65,7 @@ func TestEachPageSaysWhatIsKnown(t *testing.T) {
 			"In conflict nothing distinguishes these nodes from others 2 nodes", "On hold memory is being replaced, ticket 4711 (user alice)", "2 machines requested a boot script",
 			"✓ state the state store is reachable", "provision v1.2.3", "installation started 55 min ago",
 		},
-		"/nodes/k8s-stage/node-04/hardware": {"Hardware of node-04", "Memory 256 GiB", "BIOS 2.1", "960 GB NVMe SSD", "The BMC reported none"},
+		"/nodes/k8s-stage/node-04/hardware": {"Hardware of node-04", "Memory 256 GiB", "BIOS 2.1", "960 GB NVMe SSD", "Unknown, because the BMC does not list any"},
 		"/nodes/k8s-stage/node-04/log":      {"Kernel log of node-04", "NIC Link is Up 10 Gbps"},
 		"/clusters/k8s-prod": {"Fleet k8s-prod", "6 nodes", "node-05 ○ Not a member – ‖ Held", "already configured : to wipe and reinstall it, pass it to --reinstall", "10.20.0.6", "on hold", "installation in progress", "2 min ago usually 4 min",
 			"2026-11-17 21:30 upgrade to v1.13.9 ✕ stopped, 1 of 6 failed Error a node failed to upgrade 6 11 min user alice"},
