@@ -113,7 +113,7 @@ func (e examination) describeVolumeFailed(nodes []Node) Diagnosis {
 
 	return Diagnosis{
 		Summary:  say(nodes, "cannot finish its boot, because a volume has failed", "cannot finish their boot, because a volume has failed"),
-		Evidence: quoteTalos(nodes),
+		Evidence: append(quoteTalos(nodes), quoteBMCs(nodes)...),
 		Next:     e.checkAgain(work),
 		Instead: []advice.Step{
 			advice.ConfigApply.Of(e.Cluster, nodes[0].Name).Run().After("correct it, and name the disk by its path in /dev/disk/by-id").

@@ -115,9 +115,15 @@ type MachineFacts struct {
 	Swapped string `json:"swapped,omitempty"`
 	// SameName means that the other machine at its address has its node name, as after a swap of the mainboard.
 	SameName bool `json:"sameName,omitempty"`
-	// Report is what the BMC of a silent node says about its machine, and Stall what Talos says about a boot that does not end.
+	// Report is what the BMC says about the machine of a node that is silent or lacks a volume, and Stall what Talos says
+	// about a boot that does not end.
 	Report *bmcreport.Reading   `json:"report,omitempty"`
 	Stall  *machinestatus.Stall `json:"stall,omitempty"`
+}
+
+// Responds reports whether the node's own Talos has answered the last probe.
+func (n Node) Responds() bool {
+	return n.Reach == Healthy || n.Reach == Unhealthy || n.Reach == Maintenance
 }
 
 func (n Node) isSilent() bool { return n.Reach == Silent || n.Reach == Isolated }

@@ -3,10 +3,12 @@ package probe
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
@@ -64,6 +66,32 @@ func (c *cluster) listNodes(ctx context.Context) {
 			}
 		}
 		c.objects[object.Name] = &listed[i]
+	}
+}
+
+// discoverMembers asks Talos about the silent nodes that neither the state nor Kubernetes knows. An installation refuses a
+// machine that is on this list, so it must not be called uninstalled. Discovery forgets it after half an hour, and we do not.
+func (c *cluster) discoverMembers(ctx context.Context) {
+	if c.objects != nil {
+		for _, n := range c.nodes {
+			n.discovered = false
+		}
+
+		return
+	}
+
+	isUnknown := func(n *node) bool { return n.silent() && !n.member() && !n.working }
+	witness := slices.IndexFunc(c.nodes, (*node).answers)
+	if witness < 0 || !slices.ContainsFunc(c.nodes, isUnknown) {
+		return
+	}
+
+	members, _ := c.nodes[witness].talos.Members(ctx, c.nodes[witness].host) // without an answer, they stay unknown
+
+	for _, n := range c.nodes {
+		if isUnknown(n) {
+			n.discovered = observation.IsListed(members, n.Name, n.IP)
+		}
 	}
 }
 

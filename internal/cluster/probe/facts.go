@@ -31,6 +31,9 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	if n.answers() && n.vitals.Stall.HasCause() {
 		m.Stall = new(n.vitals.Stall)
 	}
+	if n.answers() && n.vitals.Stall.IsAtVolume() && len(n.hardware.Faults) > 0 {
+		m.Report = new(n.hardware)
+	}
 	if object := n.object(); object != nil {
 		m.Heartbeat = object.Ready
 	}

@@ -13,6 +13,8 @@ import (
 const (
 	// hardwareInterval is long, because frequent checks have crashed iDRACs (bb-Ricardo/check_redfish#67).
 	hardwareInterval = time.Hour
+	// volumeInterval is for a machine whose boot is stuck at a volume.
+	volumeInterval = 10 * time.Minute
 	// hardwareDelay leaves the BMCs to the jobs that a daemon resumes, and spares them a daemon that keeps restarting.
 	hardwareDelay = time.Minute
 	// parallelChecks leaves most turns to the BMCs of silent nodes.
@@ -28,10 +30,9 @@ type hardwareCheck struct {
 }
 
 // checkHardware starts the readings that are due. On request, it repeats those with a fault, which may have been repaired.
+// A failed volume does not wait for its turn, because the BMC may name the drive.
 func (p *Prober) checkHardware(ctx context.Context, onRequest bool) (answers []<-chan struct{}) {
-	if time.Since(p.began) < hardwareDelay {
-		return nil
-	}
+	isEarly := time.Since(p.began) < hardwareDelay
 
 	for _, n := range p.nodes {
 		if n.silent() {
@@ -43,8 +44,10 @@ func (p *Prober) checkHardware(ctx context.Context, onRequest bool) (answers []<
 		}
 
 		last := p.bmcs.recallHardware(n.ID())
-		isRepeated := onRequest && len(last.Faults) > 0
-		if !isRepeated && time.Since(last.asked) < hardwareInterval {
+		lacksVolume := n.vitals.Stall.IsAtVolume()
+		isRepeated := onRequest && (len(last.Faults) > 0 || lacksVolume)
+		isDue := !isEarly && time.Since(last.asked) >= hardwareInterval || lacksVolume && time.Since(last.asked) >= volumeInterval
+		if !isRepeated && !isDue {
 			continue
 		}
 

@@ -5,9 +5,11 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/machinestatus"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 var (
@@ -98,6 +100,22 @@ func TestI10HardwareChecksSpareBusyNodesAndRefusedPasswords(t *testing.T) {
 
 		if s.logins != 1 {
 			s.t.Errorf("%d logins, want one for n0", s.logins)
+		}
+	})
+}
+
+func TestTheBMCOfANodeWithAFailedVolumeIsAskedAtOnce(t *testing.T) {
+	withHardwareChecks(t, 2, func(s *site) {
+		s.setBMCs(deadDrive, nil)
+		s.change(1, func(v *talos.Vitals) {
+			v.Ready = false
+			v.Stall = machinestatus.Stall{Volumes: []machinestatus.Volume{{ID: "/dev/vdc-1", StopsBoot: true}}}
+		})
+
+		s.must(s.prober.SweepOnRequest(s.t.Context(), interval))
+
+		if report := s.health["prod/n1"].Machine.Report; report == nil || len(report.Faults) != 1 || s.logins != 1 {
+			s.t.Errorf("after %d logins, the report is %+v", s.logins, report)
 		}
 	})
 }

@@ -27,16 +27,17 @@ const interval = 30 * time.Second
 
 // site is a cluster with the control plane n0 and workers, on a virtual clock. A silent node takes its whole timeout.
 type site struct {
-	t        *testing.T
-	state    *store.Store
-	file     string
-	nodes    []inventory.Node
-	prober   *Prober
-	health   map[string]web.NodeHealth
-	clusters []web.ClusterHealth
-	alarms   []talos.Alarm
-	events   []string // "node health", since the last call of expect
-	working  map[string]Work
+	t         *testing.T
+	state     *store.Store
+	file      string
+	nodes     []inventory.Node
+	prober    *Prober
+	health    map[string]web.NodeHealth
+	clusters  []web.ClusterHealth
+	alarms    []talos.Alarm
+	discovery []talos.ClusterMember
+	events    []string // "node health", since the last call of expect
+	working   map[string]Work
 	// checksHardware lets the prober ask the BMCs of running nodes. Otherwise all logins are for silent ones.
 	checksHardware bool
 
@@ -169,6 +170,10 @@ func (s *site) Vitals(ctx context.Context, host string, _ func(identity.Facts) b
 }
 
 func (*site) Kubeconfig(context.Context, string) ([]byte, error) { return nil, errors.New("no API") }
+
+func (s *site) Members(context.Context, string) ([]talos.ClusterMember, error) {
+	return s.discovery, nil
+}
 
 func (s *site) EtcdMembers(context.Context, string) (members []talos.Member, _ error) {
 	for _, v := range s.answers {

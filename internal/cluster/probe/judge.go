@@ -111,7 +111,9 @@ func (n *node) member() bool {
 	if n.leftInMaintenance() {
 		return n.answered.After(n.record.Since)
 	}
-	return n.known.Installed() != "" || !n.answered.IsZero() || n.object() != nil || n.presumed
+	isListed := n.object() != nil || n.discovered
+
+	return n.known.Installed() != "" || !n.answered.IsZero() || isListed || n.presumed
 }
 
 // leftInMaintenance reports whether a run has seen the machine without a config, and has given it none.

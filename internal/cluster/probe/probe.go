@@ -49,6 +49,7 @@ type Talos interface {
 	systempods.Redactor
 	Vitals(ctx context.Context, host string, identified func(identity.Facts) bool) talos.Vitals
 	Kubeconfig(ctx context.Context, host string) ([]byte, error)
+	Members(ctx context.Context, host string) ([]talos.ClusterMember, error)
 }
 
 // Sources reach the machines of one generation of the inventory.
@@ -123,9 +124,12 @@ type node struct {
 	interrupted bool
 	// presumed means that it is a silent control plane of an etcd that has lost its quorum, and so lists no members.
 	presumed bool
-	probed   time.Time
-	vitals   talos.Vitals
-	foreign  string // why the Talos that answered is not this node's
+	// discovered means that Talos' cluster discovery has listed it while Kubernetes listed no Nodes.
+	discovered bool
+
+	probed  time.Time
+	vitals  talos.Vitals
+	foreign string // why the Talos that answered is not this node's
 }
 
 // Follow sets the nodes of the inventory, of which those of the site are probed. sources is called again when credentials are to be read anew.
@@ -181,7 +185,10 @@ func (p *Prober) sweep(ctx context.Context, interval, maxPowerAge time.Duration)
 	p.ask(ctx, func(n *node) bool { return n.member() || time.Since(n.probed) >= seldom*interval })
 	var lists sync.WaitGroup
 	for _, c := range p.clusters {
-		lists.Go(func() { c.listNodes(ctx) })
+		lists.Go(func() {
+			c.listNodes(ctx)
+			c.discoverMembers(ctx)
+		})
 	}
 	lists.Wait()
 	// One lost packet is no outage. Also, the Node list may have revealed a member or its address.

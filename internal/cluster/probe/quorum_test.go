@@ -84,3 +84,17 @@ func TestAStaleMachineIsDownEvenIfItsOldEtcdIsHealthy(t *testing.T) {
 		}
 	})
 }
+
+func TestI14ASilentWorkerThatTalosHasDiscoveredIsAMember(t *testing.T) {
+	withSite(t, 3, func(s *site) {
+		s.kill(1, 2)
+		s.discovery = []talos.ClusterMember{{Hostname: "n0"}, {Hostname: "n1"}}
+		s.sweeps(1)
+		s.is("n1", "Down/NoAnswer")
+		s.is("n2", "Unknown/NeverSeen")
+
+		s.discovery = nil
+		s.sweeps(1)
+		s.is("n1", "Down/NoAnswer")
+	})
+}

@@ -35,6 +35,11 @@ func (m member) is(name string, hosts ...string) bool {
 	return hostname == name || slices.ContainsFunc(hosts, func(host string) bool { return host != "" && slices.Contains(m.Addresses, host) })
 }
 
+// IsListed reports whether a cluster's own list has a member with the name of a node, or with one of some addresses.
+func IsListed(members []talos.ClusterMember, name string, hosts ...string) bool {
+	return slices.ContainsFunc(members, func(m talos.ClusterMember) bool { return member{ClusterMember: m}.is(name, hosts...) })
+}
+
 // lists reports whether the cluster has a member that may be the machine, and in which role.
 func (r roster) lists(m *Machine) (Answer, Role) {
 	if len(r.members) == 0 {
