@@ -101,6 +101,24 @@ var knownDays = map[string]story{
 		{kind: firmwareUpdate, nodes: []string{"node-04"}, until: atRest},
 		{kind: reinstall, nodes: []string{"node-04"}},
 	}},
+	"a worker stops in POST, and the state is empty": {events: []event{
+		{kind: haltInPOST, nodes: []string{"node-04"}, until: atRest},
+		{kind: emptyState},
+	}},
+	"a reboot fails in a BIOS update, and the worker is to be reinstalled": {events: []event{
+		{kind: firmwareUpdate, nodes: []string{"node-04"}, variant: true, until: atRest},
+		{kind: reboot, until: atBoot, pauseAt: "node-04"},
+		{kind: powerLoss, nodes: []string{"node-04"}, until: afterStep},
+		{kind: reinstall, nodes: []string{"node-04"}},
+	}},
+	"a control plane stops in POST during its reinstallation": {hasDaemon: true, events: []event{
+		{kind: reinstall, nodes: []string{"node-02"}, until: atBoot, pauseAt: "node-02"},
+		{kind: haltInPOST, nodes: []string{"node-02"}},
+	}},
+	"a new node stops in POST": {events: []event{
+		{kind: addNode, nodes: []string{spare}, until: atBoot, pauseAt: spare},
+		{kind: haltInPOST, nodes: []string{spare}},
+	}},
 	"a data volume fails during a reboot": {events: []event{
 		{kind: reboot, until: atBoot, pauseAt: "node-05"},
 		{kind: failedVolume, nodes: []string{"node-05"}},

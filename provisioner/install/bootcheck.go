@@ -53,6 +53,20 @@ func (b *bootCheck) ask(ctx context.Context, n inventory.Node, boots func(bmc.Id
 	return s.Identity, s.Close(ctx)
 }
 
+// warnOfUpdate is for the reinstallation of a silent machine, which may only be busy, and come back by itself.
+func (b *bootCheck) warnOfUpdate(ctx context.Context, p PlanNode) []string {
+	if !p.Reinstall || p.Manual || p.Power != string(bmc.On) || b.answers.Load() {
+		return nil
+	}
+
+	reading, _ := b.bmcs.Examine(ctx, p.node, bmcreport.Ask(bmcreport.TopicUpdate)) // the job asks again before it cuts the power
+	if reading.Update == "" {
+		return nil
+	}
+
+	return []string{reading.DescribeActivity() + "; it may come back by itself, and its reinstallation waits for the end of that"}
+}
+
 // apply stops a node whose boot is certain to fail, and adds the other findings as warnings.
 func (checks bootChecks) apply(ctx context.Context, p PlanNode) PlanNode {
 	b := checks[p.node.ID()]
@@ -68,6 +82,7 @@ func (checks bootChecks) apply(ctx context.Context, p PlanNode) PlanNode {
 	if b.skipped {
 		_, _ = b.ask(ctx, p.node, func(bmc.Identity) bool { return true }) // what cannot be read is no obstacle
 	}
+	p.Warnings = append(p.Warnings, b.warnOfUpdate(ctx, p)...)
 	var reasons, remedies []string
 	for _, f := range b.findings {
 		if f.Certain {

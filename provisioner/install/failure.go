@@ -133,6 +133,8 @@ type Failure struct {
 
 	// repeatsDataWipe means that the command in Hint already wipes the data disks that are left.
 	repeatsDataWipe bool
+	// inFirmware means that the machine had not got to its boot order.
+	inFirmware bool
 }
 
 // Error implements error.

@@ -372,6 +372,7 @@ func explainSilentInstall(ctx context.Context, n *node, last string) (transition
 	case reading.IsBeforeBoot():
 		f := failed(CauseNotInstalled, "it accepted its machine config, and has not booted since; %s", reading.Describe())
 		f.Hint = adviseOnFirmware(n, reading) + "; once it boots, " + advice.Install.Of(n.Cluster).Inline() + " continues"
+		f.inFirmware = true
 		return transition{}, f
 	case reading.IsOff():
 		f := failed(CauseNotInstalled, "%s", appendClause("it accepted its machine config, and its BMC now reports that it is off", reading.Describe()))

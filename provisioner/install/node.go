@@ -344,6 +344,7 @@ func (n *node) giveUp(f *Failure) error {
 			r.State = string(Held)
 		}
 		r.Message, r.Cause, r.Error, r.Hint = string(f.Cause), string(f.Cause), f.reason(), f.adviceFor(n.Cluster, n.Name)
+		r.InFirmware = f.inFirmware
 	})
 }
 
@@ -355,6 +356,7 @@ func (n *node) commit(change func(*store.Node), prefix string) error {
 	before := n.snapshot()
 	record := before
 	record.Error, record.Hint, record.Cause, record.Progress = "", "", "", nil
+	record.InFirmware = false
 	record.BootMAC = n.bootMAC()
 	change(&record)
 	now := time.Now()

@@ -103,5 +103,6 @@ func (n *node) bootFailed() (transition, error) {
 	}
 	f := failed(cause, "%s, in %d attempts of %s", reason, attempts, n.silence.Timeout)
 	f.Hint = n.bootHint(cause) + "; if the machine is just slow, raise its bootTimeout in the inventory"
+	f.inFirmware = n.silence.reading.IsBeforeBoot()
 	return transition{}, f
 }

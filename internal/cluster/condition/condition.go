@@ -70,7 +70,7 @@ var kinds = []struct {
 	{web.BlockerUnhealthy, diagnosis.InstallFailed, web.ConditionUnhealthy, failedInstallations},
 	{web.BlockerRemoval, diagnosis.JobUnfinished, web.ConditionSuspended, findUrgent(record.KindRemoval)},
 	{web.BlockerRolloutStopped, diagnosis.JobUnfinished, web.ConditionSuspended, findUrgent(record.KindWipe)},
-	{web.BlockerInstallStopped, diagnosis.JobUnfinished, web.ConditionSuspended, controlPlaneInstallations},
+	{web.BlockerInstallStopped, diagnosis.JobUnfinished, web.ConditionSuspended, pressingInstallations},
 	{web.BlockerOutOfSync, diagnosis.NotInstalled, web.ConditionBlocked, missingControlPlanes},
 	{web.BlockerRolloutFailed, diagnosis.RolloutFailed, web.ConditionSuspended, failedRollout},
 	{web.BlockerRolloutStopped, diagnosis.JobUnfinished, web.ConditionSuspended, stoppedRollout},

@@ -7,8 +7,10 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/diagnosis"
+	"github.com/talos-provision/provision/internal/cluster/probe"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/install"
@@ -32,7 +34,7 @@ func (f Facts) findFailure(node string) store.Node {
 // explainFailure puts the stored remedy before the step that retries the nodes of a blocker, if one of them has failed.
 func (f Facts) explainFailure(b web.Blocker) web.Blocker {
 	failed := slices.DeleteFunc(slices.Clone(b.Nodes), func(name string) bool {
-		return f.findFailure(name).Name == "" || f.isExplained(name)
+		return f.findFailure(name).Name == "" || f.isExplained(name) || f.hasLeftFirmware(name)
 	})
 	if len(failed) == 0 {
 		return b
@@ -44,6 +46,10 @@ func (f Facts) explainFailure(b web.Blocker) web.Blocker {
 	b.Cause = diagnosis.InstallFailed
 	b.Summary = "the installation of " + wording.FoldNames(failed) + " is unfinished: " + n.Cause
 	b.Detail = cmp.Or(n.Error, n.Message)
+	if n.InFirmware { // no probe asks the BMC of a node that is no member
+		b.Summary = "the installation of " + wording.FoldNames(failed) + " is unfinished: its firmware had not booted anything"
+		b.Detail = "at that time, " + b.Detail
+	}
 	if line, _, hasTable := strings.Cut(b.Detail, "\n"); hasTable {
 		b.Detail = line + " ... (" + advice.Describe.Of(f.Cluster, n.Name).Inline() + ")"
 	}
@@ -51,6 +57,15 @@ func (f Facts) explainFailure(b web.Blocker) web.Blocker {
 	b.Instead = slices.Concat(f.offerOtherVersion(), diagnosis.OfferDeadRemoval(f.machineFacts, failed), b.Instead)
 
 	return b
+}
+
+// hasLeftFirmware reports whether a node that had failed in its POST or in an update has got past that since.
+func (f Facts) hasLeftFirmware(node string) bool {
+	n, h := f.findFailure(node), f.findHealth(node)
+	isPastPOST := h.Machine.Report != nil && h.Machine.Report.Stage == bmcreport.PastPOST
+	responds := probe.DescribeNode(node, h, nil).Responds()
+
+	return n.InFirmware && h.Checked.After(n.Since) && (responds || isPastPOST)
 }
 
 // offerOtherVersion is for a version that the running nodes have not proven yet.

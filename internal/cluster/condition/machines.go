@@ -42,7 +42,7 @@ func (f Facts) describeMachines() diagnosis.Facts {
 			n.StaleEtcd = ""
 			n.Job = diagnosis.Owns
 		}
-		if status.Health.Restoring || f.hasNeverWorked(status) {
+		if status.Health.Restoring || f.hasNeverWorked(status) && !isInFirmware(status.Health) {
 			n.Job = diagnosis.Owns
 		}
 
@@ -147,11 +147,16 @@ func (f Facts) judgeOwnership(j record.OpenJob, node string) diagnosis.Job {
 	mayBootItsDisk := h.Power == string(bmc.Off) && h.Machine.WipedBy == ""
 	hasNoSystem := !mayBootItsDisk && (isEmptied || isNew || h.Machine.WipedBy != "")
 
-	if j.Kind == record.KindInstall && hasNoSystem {
+	if j.Kind == record.KindInstall && hasNoSystem && !isInFirmware(h) {
 		return diagnosis.Owns
 	}
 
 	return diagnosis.Needs
+}
+
+// isInFirmware reports whether the BMC shows a POST or an update, which no installation gets a machine past.
+func isInFirmware(h web.NodeHealth) bool {
+	return h.Machine.Report != nil && h.Machine.Report.IsBeforeBoot()
 }
 
 // isInTurn reports whether the newest rollout has begun to change a node, and has not finished it.

@@ -10,6 +10,8 @@ import (
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -42,9 +44,9 @@ func (f Facts) canWait(j record.OpenJob) bool {
 	return j.Overtaken || hasFailed && !isMissed
 }
 
-// findContinuation returns the stopped rollout's own command if `resume` would take up a job that can wait instead, or "".
+// findContinuation returns the stopped rollout's own command if `resume` would take up another job instead, or "".
 func (f Facts) findContinuation() string {
-	isAhead := func(j record.OpenJob) bool { return !j.Overtaken && f.canWait(j) }
+	isAhead := func(j record.OpenJob) bool { return !j.Overtaken && j.Run != f.Rollout.ID }
 	own := first(f.Record.Open, func(j record.OpenJob) bool { return j.IsRollout() && j.Run == f.Rollout.ID })
 
 	var request web.UpgradeRequest
@@ -59,11 +61,15 @@ func (f Facts) findContinuation() string {
 	return own.Command + " --continue"
 }
 
-// controlPlaneInstallations come before a stopped rollout, which an etcd without that member cannot spare a node for.
-func controlPlaneInstallations(f Facts) []web.Blocker {
-	return slices.DeleteFunc(findUrgent(record.KindInstall)(f), func(b web.Blocker) bool {
-		return !slices.ContainsFunc(b.Nodes, f.isMissingControlPlane)
-	})
+// pressingInstallations come before a stopped rollout, which cannot go on while a member is wiped or missing from etcd.
+func pressingInstallations(f Facts) []web.Blocker {
+	isMissed := func(name string) bool {
+		h := f.findHealth(name)
+
+		return f.isMissingControlPlane(name) || h.Member && h.Status.Failing() && !f.isExplained(name)
+	}
+
+	return slices.DeleteFunc(findUrgent(record.KindInstall)(f), func(b web.Blocker) bool { return !slices.ContainsFunc(b.Nodes, isMissed) })
 }
 
 // abandonedRemovals returns the members that a removal still holds, although its job was given up.
@@ -128,10 +134,36 @@ func (f Facts) describeOpenJob(j record.OpenJob) web.Blocker {
 	default:
 		b.Step.Text = "resume continues `" + j.Command + "`"
 	}
+	if f.haveComeBack(j) {
+		return f.offerWipeAnyway(b)
+	}
 	if j.Kind == record.KindInstall && len(swapped) == 0 {
 		b = f.explainFailure(b)
 	}
 	return f.offerGivingUp(b)
+}
+
+// haveComeBack reports whether all that is left of a reinstallation are nodes which it has refused, because they had booted
+// their installation since the order, and which are healthy.
+func (f Facts) haveComeBack(j record.OpenJob) bool {
+	nodes, _ := inventory.ParseHostlist(j.Nodes) // a rollout names none
+	isStillDue := func(name string) bool {
+		failure, h := f.findFailure(name), f.findHealth(name)
+
+		return install.Cause(failure.Cause) != install.CauseConfigured || h.Status != lifecycle.Healthy
+	}
+
+	return j.Kind == record.KindInstall && len(j.Targets) > 0 && len(nodes) > 0 && !slices.ContainsFunc(nodes, isStillDue)
+}
+
+// offerWipeAnyway makes the step that keeps a working node the next one.
+func (f Facts) offerWipeAnyway(b web.Blocker) web.Blocker {
+	b.Detail = ""
+	b.Evidence = []string{wording.FoldNames(b.Nodes) + " came back before the wipe, and the installation there is healthy."}
+	b.Instead = []advice.Step{b.Step.Noting("").If("to wipe it anyway")}
+	b.Step = advice.Resume.Of(f.Cluster).With("--abandon", b.Run).Run()
+
+	return b
 }
 
 // listSwapped returns the targets whose wipe needs a new order.

@@ -178,6 +178,11 @@ func mayBeInUse(r request) (text, hint string) {
 }
 
 func anotherInstallation(r request) (text, hint string) {
+	if r.RunsConfig() && r.consent.Installation == "" && r.Running.SystemVolume != "" {
+		return "it runs a configured Talos at " + r.Host + " now, which was not seen when its wipe was confirmed",
+			"if it works again, it needs no wipe; otherwise run the command again"
+	}
+
 	return when(r.RunsConfig() && r.Running.SystemVolume != r.consent.Installation, "the installation that runs at %s is not the one that was to be wiped", r.Host),
 		"check what it runs; to wipe this installation too, run the command again"
 }

@@ -1,0 +1,105 @@
+package condition_test
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/internal/cluster/condition"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+const resumeProd = "provision resume --cluster prod"
+
+var (
+	healthyWorker = web.NodeHealth{Status: lifecycle.Healthy, Member: true}
+	silentWorker  = web.NodeHealth{Status: lifecycle.Down, Reason: "NoAnswer", Member: true, Power: "On"}
+)
+
+// reinstalling returns the facts of a cluster whose reinstallation of n1 has given that node up a minute ago.
+func reinstalling(failure store.Node, h web.NodeHealth, isEmptied bool) condition.Facts {
+	f := ready()
+
+	failure.Name = "n1"
+	failure.Since = f.Now.Add(-time.Minute)
+	h.Checked = f.Now
+
+	f.Failures = []store.Node{failure}
+	f.Nodes = []web.NodeStatus{{Node: "n1", Health: h}}
+	f.Record.Open = []record.OpenJob{{
+		Run: "i1", Kind: record.KindInstall, Nodes: "n1", Request: json.RawMessage("{}"), Targets: []record.Target{{Node: "n1", Emptied: isEmptied}},
+	}}
+
+	return f
+}
+
+func addFailedReboot(f *condition.Facts) {
+	f.Rollout = web.UpgradeInfo{ID: "u1", Software: "reboot", Stopped: "a node failed", Nodes: []web.UpgradeNode{{Node: "n1", State: "Failed", Message: "gone"}}}
+	f.Record.Open = append(f.Record.Open, record.OpenJob{Run: "u1", Kind: "reboot", Command: "provision reboot --cluster prod", Request: json.RawMessage("{}")})
+}
+
+func TestI16TheStepOfAFailedRebootNeverContinuesAWipe(t *testing.T) {
+	t.Parallel()
+
+	f := reinstalling(store.Node{Cause: string(install.CauseGuard)}, healthyWorker, false)
+	addFailedReboot(&f)
+
+	if c := condition.Of(f); c.Next != "provision reboot --cluster prod --continue" {
+		t.Errorf("the next step is %q", c.Next)
+	}
+}
+
+func TestI24AWipedMemberIsInstalledBeforeItsRebootGoesOn(t *testing.T) {
+	t.Parallel()
+
+	f := reinstalling(store.Node{}, silentWorker, true)
+	addFailedReboot(&f)
+
+	if c := condition.Of(f); c.Blockers[0].Run != "i1" || c.Next != resumeProd {
+		t.Errorf("the first blocker is %+v", c.Blockers[0])
+	}
+}
+
+func TestANodeThatHasComeBackBeforeItsWipeIsKept(t *testing.T) {
+	t.Parallel()
+
+	c := condition.Of(reinstalling(store.Node{Cause: string(install.CauseConfigured)}, healthyWorker, false))
+
+	if b := c.Blockers[0]; c.Next != resumeProd+" --abandon i1" || len(b.Instead) != 1 || b.Instead[0].String() != resumeProd {
+		t.Errorf("the first blocker is %+v", b)
+	}
+}
+
+func TestAFailureInTheFirmwareIsOnlyQuotedUntilAProbeKnowsBetter(t *testing.T) {
+	t.Parallel()
+
+	showing := func(stage bmcreport.Stage) web.NodeHealth {
+		h := silentWorker
+		h.Machine.NeverReady = true
+		h.Machine.Report = &bmcreport.Reading{Stage: stage}
+
+		return h
+	}
+
+	for name, tt := range map[string]struct {
+		health web.NodeHealth
+		want   diagnosis.Cause
+	}{
+		"its BMC is silent":   {silentWorker, diagnosis.InstallFailed},
+		"it is still in POST": {showing(bmcreport.Halted), diagnosis.InPOST},
+		"its POST is over":    {showing(bmcreport.PastPOST), diagnosis.JobUnfinished},
+		"it responds":         {web.NodeHealth{Status: lifecycle.Degraded, Member: true}, diagnosis.JobUnfinished},
+	} {
+		f := reinstalling(store.Node{Cause: string(install.CauseNoDHCP), InFirmware: true}, tt.health, true)
+
+		if got := condition.Of(f).Blockers[0].Cause; got != tt.want {
+			t.Errorf("%s: the cause is %s, want %s", name, got, tt.want)
+		}
+	}
+}
