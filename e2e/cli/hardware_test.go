@@ -52,6 +52,20 @@ func TestARolloutQuotesTheBMCOfAServerThatStopsInPOST(t *testing.T) {
 	s.wantHarmed()
 }
 
+func TestASilentWorkerIsDiagnosedWithoutAStateAndAKubernetesAPI(t *testing.T) {
+	t.Parallel()
+
+	s := running(t, 1, 1, nil)
+	s.undergo("node-02", fleet.DIMMFault, fleet.Reset)
+	s.awaitMachine("the self-test", func() bool { return s.machine("node-02").Progress() == redfishtest.SelfTest })
+
+	s.provision("cluster", "health").says(t, exitFailed, fleet.FailedDIMM, "next: provision console node-02")
+
+	if r := s.provision("cluster", "health", "--timeout", "30s", "-o", "wide"); !strings.Contains(r.err, "waiting: node-02 has not got through its POST") {
+		t.Errorf("the wait does not name the cause: %s", r.err)
+	}
+}
+
 func TestI30ARescueLeavesThePowerOnDuringAFirmwareUpdate(t *testing.T) {
 	t.Parallel()
 
@@ -62,6 +76,10 @@ func TestI30ARescueLeavesThePowerOnDuringAFirmwareUpdate(t *testing.T) {
 	wantFailure(t, eventsOf(t, r.out), upgrade.VerdictGone, "Firmware Update: BIOS")
 	s.provision("bmc", "power", "cycle", "--node", "node-02", "--yes").says(t, exitRefused, "Firmware Update: BIOS")
 	s.wantHarmed()
+
+	if r := s.provision("install", "--node", "node-02", "--reinstall", "node-02", "--dry-run"); !strings.Contains(r.out, "node-02: its BMC reports a running") {
+		t.Errorf("the plan does not warn of the update: %s", r.out)
+	}
 
 	s.undergo("node-02", fleet.UpdateEnd)
 	s.provision("reboot", "--continue", "--no-drain", "--yes").says(t, exitDone)
@@ -126,6 +144,8 @@ func TestAPOSTFailureAfterTheInstallerIsNotBlamedOnTheBootOrder(t *testing.T) {
 	if e := events["node-01"]; !strings.Contains(e.Error, fleet.FailedDIMM) || strings.Contains(e.Error+e.Hint, "boot order") {
 		t.Errorf("the failure is %+v", e)
 	}
+
+	s.provision("cluster", "health").says(t, exitFailed, fleet.FailedDIMM, "next: provision console node-01")
 }
 
 func TestTheHardwareOfANodeBeginsWithItsDeadDrive(t *testing.T) {
@@ -153,7 +173,7 @@ func TestAFailedVolumeIsNamedByTheRolloutAndByHealth(t *testing.T) {
 	s.undergo("node-02", fleet.DataDiskFault)
 	r := s.rebootWorker("--verify-timeout", "5s", "-o", "json")
 	wantFailure(t, eventsOf(t, r.out), upgrade.VerdictNotReady, volume)
-	s.provision("cluster", "health").says(t, exitFailed, volume, "input/output error")
+	s.provision("cluster", "health").says(t, exitFailed, volume, "input/output error", fleet.FailedDrive)
 
 	s.undergo("node-02", fleet.DataDiskRepair)
 	s.provision("reboot", "--continue", "--no-drain", "--yes").says(t, exitDone)

@@ -97,6 +97,24 @@ func TestAFailedLegacyUpgradeQuotesTalosAndIsStagedNextTime(t *testing.T) {
 	}
 }
 
+func TestAFailedUpgradeOfANodeThatIsNotReadyIsStagedToo(t *testing.T) {
+	t.Parallel()
+
+	s := faulty(t, func(m *fleet.Machine) { m.Faults.UnmountFails = true })
+	s.machine("node-02").Faults.UnreadyVersion = before
+	s.undergo("node-02", fleet.Reset)
+	s.awaitMachine("its second boot", func() bool { return s.boots()["node-02"] == 2 })
+	s.awaitMachine("its Talos", func() bool { return strings.Contains(s.provision("cluster", "health").out, "is not Ready") })
+
+	_, events := s.run("--api", "legacy", "--node", "node-02")
+	failure := wantFailure(t, events, upgrade.VerdictInstaller, "device or resource busy")
+
+	s.runQuoted(failure.Hint, "resume", "--yes").says(t, exitDone)
+	if got := s.running()["node-02"]; got != after {
+		t.Errorf("it runs %s", got)
+	}
+}
+
 func TestALegacyUpgradeQuotesItsInstaller(t *testing.T) {
 	t.Parallel()
 	s := faulty(t, func(m *fleet.Machine) { m.Faults.UpgradeExitCode = 1 })

@@ -46,7 +46,8 @@ func (c *cluster) hasCNI() (has bool) {
 
 // becomeReady waits for the cluster's CNI.
 func (s *system) becomeReady() {
-	if !s.node.cfg.Faults.NeverReady && s.waitUntil(s.cluster.hasCNI) {
+	staysUnready := s.node.cfg.Faults.NeverReady || s.node.cfg.Faults.UnreadyVersion == s.version
+	if !staysUnready && s.waitUntil(s.cluster.hasCNI) {
 		s.cluster.change(func() { s.self.ready = true })
 	}
 }

@@ -177,6 +177,8 @@ type Faults struct {
 	Controller, ControllerError string
 	// NeverReady means that the Kubernetes node never becomes ready.
 	NeverReady bool
+	// UnreadyVersion has that effect only while the node runs this version (siderolabs/omni#893).
+	UnreadyVersion string
 	// EtcdCrash and KubeletCrash, if set, are the last log line of that service, which then exits at
 	// every start.
 	EtcdCrash, KubeletCrash string

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/condition"
 	"github.com/talos-provision/provision/internal/cluster/diagnosis"
@@ -29,12 +30,11 @@ func (s *session) diagnoseReport(ctx context.Context, report health.Report) diag
 		return result
 	}
 
-	n := need{duty: daemon.Plans, stateOptional: true, read: func() error { return s.readNodes("") }}
 	if report.Healthy && len(report.Removed) == 0 && !s.hasStoredBlockers(ctx) {
 		return result
 	}
 
-	err := s.withDaemon(dialonce.Remember(ctx), n, func(ctx context.Context, d client) (err error) {
+	err := s.withDaemon(dialonce.Remember(ctx), s.needToDiagnose(), func(ctx context.Context, d client) (err error) {
 		if d.own() { // a serving daemon has its own comparison
 			s.meanwhile(func() string { return "comparing the running nodes with the inventory" }, func() { _, err = d.Compare(ctx, report.Cluster) })
 		}
@@ -49,6 +49,50 @@ func (s *session) diagnoseReport(ctx context.Context, report health.Report) diag
 	}
 
 	return result.withStepsAsHints()
+}
+
+// causeWatch tells a long wait what the machines are doing.
+type causeWatch struct {
+	s        *session
+	deadline time.Time
+
+	asked time.Time
+	cause string
+}
+
+// describe returns the first cause that lies in a machine, or "". It asks twice a minute, because that logs in to BMCs.
+func (w *causeWatch) describe(ctx context.Context) string {
+	const interval = 30 * time.Second
+	if time.Since(w.asked) < interval {
+		return w.cause
+	}
+
+	ctx, cancel := context.WithDeadline(ctx, w.deadline)
+	defer cancel()
+
+	var c web.Condition
+
+	err := w.s.withDaemon(dialonce.Remember(ctx), w.s.needToDiagnose(), func(ctx context.Context, d client) (err error) {
+		c, err = d.Diagnose(ctx, w.s.flags.cluster)
+
+		return err
+	})
+	if err != nil {
+		w.s.log.Info("the cluster was not diagnosed", "error", err)
+	}
+
+	w.asked = time.Now()
+	w.cause = ""
+
+	if len(c.Blockers) > 0 && c.Blockers[0].Cause.IsOfMachines() {
+		w.cause = c.Blockers[0].Summary
+	}
+
+	return w.cause
+}
+
+func (s *session) needToDiagnose() need {
+	return need{duty: daemon.Plans, stateOptional: true, read: func() error { return s.readNodes("") }}
 }
 
 // addHardwareFaults takes the warnings of a serving daemon, which reads those machines again first. The command asks no BMC of a
