@@ -258,3 +258,17 @@ func TestArmed(t *testing.T) {
 		}
 	}
 }
+
+func TestABMCWithoutPATCHIsNotBlamedOnTheAccountOrTheBIOS(t *testing.T) {
+	t.Parallel()
+
+	s := service(t, hardware(redfishtest.Generic()))
+	s.Inject(redfishtest.Fault{Method: "PATCH", Action: redfishtest.Respond(http.StatusMethodNotAllowed, "")})
+
+	_, err := dial(t, configFor(t, s)).ArmNetworkBoot(t.Context())
+
+	told, isTold := errors.AsType[*Error](err)
+	if !isTold || !errors.Is(err, ErrOverrideRefused) || !strings.Contains(told.Hint, "ipmi://") {
+		t.Errorf("the error is %v", err)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -79,7 +80,7 @@ var hints = []struct {
 	{ErrNoMedia, "virtual media may need a licence on this BMC (HPE iLO Advanced, Supermicro DCMS, Dell Enterprise); use bmc.boot: pxe otherwise"},
 	{ErrMediaRefused, "the machine was not reset; check that the BMC reaches the image's host and port, and that no other medium is mounted in the BMC's web UI"},
 	{ErrNoSystem, "check that bmc.address is a server's own BMC and that bmc.system, if set, is one of its systems"},
-	{ErrAmbiguousSystem, "set bmc.system to one of them"},
+	{ErrAmbiguousSystem, "set bmc.system to one of them (discover: pass its URL, as in --bmc https://HOST/redfish/v1/Systems/ID)"},
 	{errTooMany, "check that bmc.address is a server's own BMC, and not an aggregator"},
 	{ErrLicence, "install the licence on the BMC, which some need for all of Redfish, or set bmc.address to ipmi://HOST, because IPMI needs no licence for power and PXE; the password is valid"},
 	{errNoShutdown, "the power was not cut; shut the machine down from its operating system, or omit --graceful"},
@@ -157,6 +158,9 @@ func (c *Client) explain(operation string, err error) error {
 	}
 	if r, ok := errors.AsType[*refusal](err); ok && r.login && errors.Is(r, ErrUnauthorized) {
 		told.Hint += "; if the password works with `curl -u`, set bmc.basicAuth: true (discover: --basic-auth)"
+	}
+	if r, ok := errors.AsType[*refusal](err); ok && r.status == http.StatusMethodNotAllowed && errors.Is(err, ErrOverrideRefused) {
+		told.Hint = "the machine was not reset; this BMC has no writable boot override: update its firmware, or set bmc.address to ipmi://HOST"
 	}
 	if errors.Is(err, ErrUnauthorized) && c.cfg.PasswordSource != "" {
 		told.Hint += "; the password is from " + c.cfg.PasswordSource
