@@ -119,3 +119,18 @@ func TestTheBMCOfANodeWithAFailedVolumeIsAskedAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestABMCThatIsReachableAgainIsHeardInTheNextSweep(t *testing.T) {
+	withSite(t, 2, func(s *site) {
+		s.sweeps(1)
+		s.kill(1)
+		s.power = bmc.Off
+		s.setBMCs(noFault, bmc.ErrUnreachable)
+		s.sweeps(1)
+		s.is("n1", "Down/NoAnswer")
+
+		s.setBMCs(noFault, nil)
+		s.sweeps(1)
+		s.is("n1", "Down/PoweredOff")
+	})
+}

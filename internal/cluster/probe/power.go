@@ -47,6 +47,11 @@ func (r reading) isStarting() bool {
 	return r.state == bmc.On && time.Since(r.cameOn) < diagnosis.BootTime
 }
 
+// isFresh is false for a BMC that was unreachable, because another try costs it no login, and it may just have been mended.
+func (r reading) isFresh(maxAge time.Duration) bool {
+	return time.Since(r.at) < maxAge && !errors.Is(r.err, bmc.ErrUnreachable)
+}
+
 // follow returns the next reading.
 func (r reading) follow(answer bmc.Identity, err error) reading {
 	next := reading{state: answer.PowerState, facts: answer.Facts, err: err, at: time.Now(), cameOn: r.cameOn}
@@ -180,7 +185,7 @@ func (c *bmcCache) refresh(ctx context.Context, n inventory.Node, wanted bool, m
 	case refusal != nil:
 		c.readings[id] = reading{err: refusal}
 		return nil
-	case time.Since(c.readings[id].at) < maxAge:
+	case c.readings[id].isFresh(maxAge):
 		return nil
 	}
 
