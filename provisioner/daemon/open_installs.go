@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -130,7 +131,17 @@ func (oj *openJobs) listNodesLeft(g source.Generation, cluster string, entry rec
 	isWiped := map[string]bool{}
 	for _, target := range entry.Targets {
 		name, isListed := findTarget(g, cluster, target)
-		if isListed && !target.Reinstalled && slices.Contains(ordered, target.Node) {
+		if !isListed || target.Reinstalled || !slices.Contains(ordered, target.Node) {
+			continue
+		}
+
+		last, _, err := oj.opts.Store.Node(cluster, name)
+		if err != nil {
+			return nil, nil, err
+		}
+
+		onlyLacksBoot := target.Emptied && last.InFirmware && install.Cause(last.Cause) == install.CauseNotInstalled
+		if !onlyLacksBoot {
 			isWiped[target.Node] = true
 			wiped = append(wiped, name)
 		}

@@ -111,6 +111,7 @@ func TestI29AReinstallationIsDoneWhenItsMachineHasANewerInstallation(t *testing.
 		fetched    = store.Node{Run: "J2", State: "Ready", ConfiguredBy: "J2", Attempts: 1}
 		emptied    = store.Node{Run: "J1", State: "Failed", Cause: string(install.CauseInstallDisk), Reinstall: true, SeenInMaintenance: true}
 		parked     = store.Node{Run: "J2", State: "Maintenance", Goal: "maintenance", Until: "maintenance", SeenInMaintenance: true}
+		inPOST     = store.Node{Run: "J1", State: "Failed", Cause: string(install.CauseNotInstalled), InFirmware: true, Reinstall: true, ConfiguredBy: "J1"}
 		different  = store.Node{Run: "J1", State: "Failed", Cause: string(install.CauseInstalledDiffers), Reinstall: true, ConfiguredBy: "J1"}
 	)
 
@@ -126,6 +127,7 @@ func TestI29AReinstallationIsDoneWhenItsMachineHasANewerInstallation(t *testing.
 		"an upgrade has booted it from the network": {"J0", "", []store.Node{bootedOver}, "wipe"},
 		"it is empty":                                  {"J0", "", []store.Node{emptied}, "wipe"},
 		"it is installed differently":                  {"J0", "", []store.Node{emptied, different}, "wipe"},
+		"its new installation only lacks its boot":     {"J0", "", []store.Node{emptied, inPOST}, "install"},
 		"a job has left it in maintenance mode":        {"J0", "", []store.Node{emptied, parked}, "wipe"},
 		"the order wants it in maintenance mode":       {"J0", "maintenance", []store.Node{emptied, parked}, "nothing"},
 		"a job has installed it":                       {"J0", "", []store.Node{installed}, "nothing"},

@@ -34,7 +34,7 @@ func (f Facts) findFailure(node string) store.Node {
 // explainFailure puts the stored remedy before the step that retries the nodes of a blocker, if one of them has failed.
 func (f Facts) explainFailure(b web.Blocker) web.Blocker {
 	failed := slices.DeleteFunc(slices.Clone(b.Nodes), func(name string) bool {
-		return f.findFailure(name).Name == "" || f.isExplained(name) || f.hasLeftFirmware(name)
+		return f.findFailure(name).Name == "" || f.isExplained(name) || f.isOutdated(name)
 	})
 	if len(failed) == 0 {
 		return b
@@ -59,13 +59,22 @@ func (f Facts) explainFailure(b web.Blocker) web.Blocker {
 	return b
 }
 
-// hasLeftFirmware reports whether a node that had failed in its POST or in an update has got past that since.
-func (f Facts) hasLeftFirmware(node string) bool {
+// isOutdated reports whether a node has got past the point at which its installation has failed.
+func (f Facts) isOutdated(node string) bool {
 	n, h := f.findFailure(node), f.findHealth(node)
-	isPastPOST := h.Machine.Report != nil && h.Machine.Report.Stage == bmcreport.PastPOST
-	responds := probe.DescribeNode(node, h, nil).Responds()
+	if !h.Checked.After(n.Since) {
+		return false
+	}
 
-	return n.InFirmware && h.Checked.After(n.Since) && (responds || isPastPOST)
+	if !n.InFirmware {
+		wasUnready := install.Cause(n.Cause) == install.CauseNotReady || install.Cause(n.Cause) == install.CauseBootstrap
+
+		return wasUnready && h.Status == lifecycle.Healthy
+	}
+
+	isPastPOST := h.Machine.Report != nil && h.Machine.Report.Stage == bmcreport.PastPOST
+
+	return isPastPOST || h.Power == string(bmc.Off) || probe.DescribeNode(node, h, nil).Responds()
 }
 
 // offerOtherVersion is for a version that the running nodes have not proven yet.

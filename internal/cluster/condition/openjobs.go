@@ -84,10 +84,18 @@ func abandonedRemovals(f Facts) (found []web.Blocker) {
 			command = command.With("--to-maintenance")
 		}
 
-		found = append(found, web.Blocker{
-			Reason: record.KindRemoval, Nodes: []string{hold.Node}, Since: hold.Since, Summary: "the removal of " + hold.Node + " was given up",
-			Step: command.Run(), Instead: []advice.Step{diagnosis.ReleaseNodes(f.Cluster, []string{hold.Node}).Noting("").If("to keep it")},
-		})
+		release := diagnosis.ReleaseNodes(f.Cluster, []string{hold.Node}).Noting("")
+
+		b := web.Blocker{Reason: record.KindRemoval, Nodes: []string{hold.Node}, Since: hold.Since, Summary: "the removal of " + hold.Node + " was given up"}
+		b.Step = command.Run()
+		b.Instead = []advice.Step{release.If("to keep it")}
+
+		if f.findHealth(hold.Node).Status == lifecycle.Healthy {
+			b.Step = release
+			b.Instead = []advice.Step{command.Run().If("to remove it after all")}
+		}
+
+		found = append(found, b)
 	}
 
 	return found
@@ -135,7 +143,7 @@ func (f Facts) describeOpenJob(j record.OpenJob) web.Blocker {
 		b.Step.Text = "resume continues `" + j.Command + "`"
 	}
 	if f.haveComeBack(j) {
-		return f.offerWipeAnyway(b)
+		return f.offerWipeAnyway(j, b)
 	}
 	if j.Kind == record.KindInstall && len(swapped) == 0 {
 		b = f.explainFailure(b)
@@ -143,28 +151,56 @@ func (f Facts) describeOpenJob(j record.OpenJob) web.Blocker {
 	return f.offerGivingUp(b)
 }
 
-// haveComeBack reports whether all that is left of a reinstallation are nodes which it has refused, because they had booted
-// their installation since the order, and which are healthy.
+// haveComeBack reports whether all that is left of a job are nodes which were silent at its order, and run their installation again.
 func (f Facts) haveComeBack(j record.OpenJob) bool {
 	nodes, _ := inventory.ParseHostlist(j.Nodes) // a rollout names none
+
+	var removal web.RemovalRequest
+
+	isForDead := j.Kind == record.KindRemoval && json.Unmarshal(j.Request, &removal) == nil && removal.Dead
+	isForWipe := j.Kind == record.KindInstall && len(j.Targets) > 0
+
 	isStillDue := func(name string) bool {
 		failure, h := f.findFailure(name), f.findHealth(name)
+		runs := h.Status == lifecycle.Healthy || h.Status == lifecycle.Degraded
 
-		return install.Cause(failure.Cause) != install.CauseConfigured || h.Status != lifecycle.Healthy
+		if isForDead {
+			return !runs
+		}
+
+		wasRefused := install.Cause(failure.Cause) == install.CauseConfigured
+		isUntouched := failure.Attempts == 0 && (runs || !h.Checked.After(failure.Since))
+
+		return !wasRefused || h.Status != lifecycle.Healthy && !isUntouched
 	}
 
-	return j.Kind == record.KindInstall && len(j.Targets) > 0 && len(nodes) > 0 && !slices.ContainsFunc(nodes, isStillDue)
+	return (isForDead || isForWipe) && len(nodes) > 0 && !slices.ContainsFunc(nodes, isStillDue)
 }
 
-// offerWipeAnyway makes the step that keeps a working node the next one.
-func (f Facts) offerWipeAnyway(b web.Blocker) web.Blocker {
+// offerWipeAnyway makes a step that keeps the nodes the next one.
+func (f Facts) offerWipeAnyway(j record.OpenJob, b web.Blocker) web.Blocker {
+	wipe := b.Step.Noting("").If("to wipe it anyway")
+	if j.Kind == record.KindRemoval {
+		wipe = advice.Remove.Of(f.Cluster, b.Nodes...).Run().If("to wipe and remove it anyway")
+	}
+
 	b.Detail = ""
-	b.Evidence = []string{wording.FoldNames(b.Nodes) + " came back before the wipe, and the installation there is healthy."}
-	b.Instead = []advice.Step{b.Step.Noting("").If("to wipe it anyway")}
+	b.Instead = []advice.Step{wipe}
+
+	if slices.ContainsFunc(b.Nodes, func(name string) bool { return f.findHealth(name).Status != lifecycle.Healthy }) {
+		b.Evidence = []string{wording.FoldNames(b.Nodes) + " has come back, and is not healthy yet."}
+		b.Step = f.awaitHealth()
+
+		return f.offerGivingUp(b)
+	}
+
+	b.Evidence = []string{wording.FoldNames(b.Nodes) + " has come back, and is healthy."}
 	b.Step = advice.Resume.Of(f.Cluster).With("--abandon", b.Run).Run()
 
 	return b
 }
+
+func (f Facts) awaitHealth() advice.Step { return diagnosis.AwaitHealth(f.Cluster) }
 
 // listSwapped returns the targets whose wipe needs a new order.
 func listSwapped(j record.OpenJob) (names []string) {

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -101,5 +102,28 @@ func TestAFailureInTheFirmwareIsOnlyQuotedUntilAProbeKnowsBetter(t *testing.T) {
 		if got := condition.Of(f).Blockers[0].Cause; got != tt.want {
 			t.Errorf("%s: the cause is %s, want %s", name, got, tt.want)
 		}
+	}
+}
+
+func TestANodeThatIsStillBootingIsAwaitedBeforeAnyWipe(t *testing.T) {
+	t.Parallel()
+
+	booting := web.NodeHealth{Status: lifecycle.Degraded, Member: true}
+	c := condition.Of(reinstalling(store.Node{Cause: string(install.CauseConfigured)}, booting, false))
+
+	if step := c.Blockers[0].Step; step.Code != advice.StepWait {
+		t.Errorf("the next step is %+v", step)
+	}
+}
+
+func TestAFailedRebootWaitsForTheJobThatIsRunning(t *testing.T) {
+	t.Parallel()
+
+	f := ready()
+	addFailedReboot(&f)
+	f.Jobs = []web.Job{{Past: store.Past{ID: "i1"}, Active: true}}
+
+	if step := condition.Of(f).Blockers[0].Step; step.Code != advice.StepWait {
+		t.Errorf("the next step is %+v", step)
 	}
 }

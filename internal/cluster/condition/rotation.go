@@ -53,6 +53,9 @@ func (f Facts) currentPass() string {
 
 // continueRollout returns what continues the newest rollout. That of a rotation also goes on to the following passes.
 func (f Facts) continueRollout() advice.Step {
+	if other := f.activeJob(); other.ID != "" && other.ID != f.Rollout.ID {
+		return f.awaitHealth().Noting("it cannot go on before the running job has ended")
+	}
 	if f.currentPass() != "" {
 		return f.continueRotation()
 	}

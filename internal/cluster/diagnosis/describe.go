@@ -65,7 +65,11 @@ func (e examination) describeEffects(nodes []Node) (sentences []string) {
 		sentences = append(sentences, text+".")
 	}
 
-	if e.Waiting != "" && slices.ContainsFunc(nodes, func(n Node) bool { return n.Job != NoJob }) {
+	switch {
+	case e.Waiting == "", !slices.ContainsFunc(nodes, func(n Node) bool { return n.Job != NoJob }):
+	case !slices.ContainsFunc(nodes, func(n Node) bool { return n.ControlPlane || !n.NeverReady }): // no other node waits for a new worker
+		sentences = append(sentences, choose(nodes, "This holds up its installation.", "This holds up their installation."))
+	default:
 		sentences = append(sentences, "This holds up "+e.Waiting+".")
 	}
 
@@ -183,7 +187,7 @@ func (e examination) describeTalosUnreachable(nodes []Node) Diagnosis {
 
 func (e examination) describeNoQuorum([]Node) Diagnosis {
 	logs := advice.ByHand("check `talosctl logs etcd` on the control planes, and the network between them").If("if it stays so")
-	restore := advice.ByHand("restore etcd: " + wording.ManualURL("backups.md#restore-etcd")).If("if most of them have lost their data")
+	restore := adviseRestore().If("if most of them have lost their data")
 
 	return Diagnosis{
 		Summary:  "etcd has no quorum",

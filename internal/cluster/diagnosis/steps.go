@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // ReleaseNodes returns the step that ends some holds.
@@ -26,8 +27,15 @@ func OfferReinstall(f Facts, name string) []advice.Step {
 	return offer(nodes, e.acceptsReinstall, "has a corrupt etcd database", func(n Node) advice.Step { return e.reinstall([]Node{n}) })
 }
 
-func (e examination) awaitHealth() advice.Step {
-	return advice.Health.Of(e.Cluster).With("--timeout", "10m").Run().As(advice.StepWait)
+// AwaitHealth returns the step for whatever ends by itself.
+func AwaitHealth(cluster string) advice.Step {
+	return advice.Health.Of(cluster).With("--timeout", "10m").Run().As(advice.StepWait)
+}
+
+func (e examination) awaitHealth() advice.Step { return AwaitHealth(e.Cluster) }
+
+func adviseRestore() advice.Step {
+	return advice.ByHand("restore etcd: " + wording.ManualURL("backups.md#restore-etcd"))
 }
 
 func (e examination) checkAgain(work string) advice.Step {
@@ -87,6 +95,10 @@ func (e examination) offerDeadRemoval(nodes []Node) []advice.Step {
 		return offer(nodes, Node.isMissingMember, "will not come back", func(Node) advice.Step {
 			return ReleaseNodes(e.Cluster, listNames(held)).Noting("etcd needs " + fold(held) + " for its quorum")
 		})
+	}
+
+	if e.Quorum == QuorumLost {
+		return offer(nodes, Node.isMissingMember, "is lost for good, and with it the quorum", func(Node) advice.Step { return adviseRestore() })
 	}
 
 	return offer(nodes, e.acceptsDeadRemoval, "will not come back", func(n Node) advice.Step {

@@ -177,6 +177,7 @@ func breach(m *machine, a Action, c Consent) string {
 		{"I14: it may be in use", a == Install && silent && !off && !c.Begun && !c.InUse && (manual || m.Record.Attempts == 0 || m.Record.MayBeInUse)},
 		{"I14: silence is taken for emptiness", silent && is(Sweep|Configure)},
 		{"I14: it is taken for dead, or for the node", removal && (m.System == observation.Unproven || !c.Begun && silent != c.Dead)},
+		{"I16: a node that was taken for dead has come back", removal && c.Dead && m.RunsConfig()},
 		{"I14: the machine with the disks is not proven", a == WipeData && (silent || m.System == observation.Unproven)},
 		{"I15: it is another installation", is(Reinstall|Remove|Reset|WipeData|Restore) && m.System == observation.Configured && c.Installation == ""},
 		{"I13: etcd needs it", inEtcd && (removal && !spare || a == Reinstall && !c.DataLoss && (!spare || m.Etcd.Absent != nil) || a == Wipe && !c.DataLoss)},

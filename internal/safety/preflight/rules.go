@@ -178,6 +178,9 @@ func mayBeInUse(r request) (text, hint string) {
 }
 
 func anotherInstallation(r request) (text, hint string) {
+	if r.consent.Dead && r.action&removes != 0 { // deadButAnswers refuses that
+		return "", ""
+	}
 	if r.RunsConfig() && r.consent.Installation == "" && r.Running.SystemVolume != "" {
 		return "it runs a configured Talos at " + r.Host + " now, which was not seen when its wipe was confirmed",
 			"if it works again, it needs no wipe; otherwise run the command again"
@@ -214,8 +217,11 @@ func silent(r request) (text, hint string) {
 	return when(r.System == observation.Silent, "it does not respond at %s", cmp.Or(r.Host, "any known address")), hint
 }
 
+// deadButAnswers also stops a removal that has begun, because nobody has confirmed the wipe of a node that has come back (I16).
 func deadButAnswers(r request) (text, hint string) {
-	return when(r.System != observation.Silent && r.consent.Dead && !r.consent.Begun, "the node is not dead: its Talos API responds at %s", r.Host),
+	isAlive := r.RunsConfig() || r.System != observation.Silent && !r.consent.Begun
+
+	return when(isAlive && r.consent.Dead, "the node is not dead: its Talos API responds at %s", r.Host),
 		"omit --dead: a live node leaves the cluster gracefully"
 }
 
