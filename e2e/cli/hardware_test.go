@@ -123,6 +123,7 @@ func TestI30AnInstallationWaitsForTheEndOfAFirmwareUpdate(t *testing.T) {
 
 	run := startProcessOn(t, s.Fleet, "prod")
 	run.await("the wait for the update", mentions("Firmware Update: BIOS"))
+	s.provision("cluster", "health").says(t, exitFailed, "Firmware Update: BIOS")
 	s.undergo("node-01", fleet.UpdateEnd)
 
 	if status := run.end(); status != exitDone || m.CutUpdates() != 0 {
@@ -227,4 +228,32 @@ func TestHealthNotesBIOSVersionsThatDifferWithinAModel(t *testing.T) {
 	}})
 
 	s.verdictIs(health.Healthy, "bios-differs")
+}
+
+func TestI16ADeadNodeThatComesBackDuringItsRemovalIsKept(t *testing.T) {
+	t.Parallel()
+
+	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, Kubernetes: true, TalosVersion: after})
+	edit(t, s.Fleet, "provision.yaml", "rebootTimeout: 2m", "rebootTimeout: 40s")
+	s.undergo("node-02", fleet.UpdateStaging, fleet.Reset)
+	s.eventually("its Node to be NotReady", func() bool { return s.remove("node-02", "--dead", "--dry-run").status == exitDone })
+
+	run := startCommand(t, "remove", "node-02", "--cluster", "prod", "--dead", "--yes", "-o", "json", "--config", s.ConfigFile())
+	run.await("the wait for the update", mentions("Firmware Update: BIOS"))
+	s.undergo("node-02", fleet.UpdateEnd)
+
+	if status := run.end(); status != exitFailed {
+		t.Fatalf("exit status %d", status)
+	}
+
+	s.eventually("the node to be Ready", func() bool { return s.running()["node-02"] == after })
+	s.provision("resume", "--yes").says(t, exitRefused, "not dead")
+
+	for range []string{"give up the removal", "lift the suspension", "release the node"} {
+		pasteNext(t, s.Fleet, s.provision("cluster", "health"))
+	}
+
+	if r := s.provision("cluster", "health"); r.status != exitDone || strings.Contains(r.out, "next: ") || s.running()["node-02"] != after {
+		t.Errorf("the node was not kept: %+v", r)
+	}
 }

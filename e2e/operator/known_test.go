@@ -115,6 +115,10 @@ var knownDays = map[string]story{
 		{kind: reinstall, nodes: []string{"node-02"}, until: atBoot, pauseAt: "node-02"},
 		{kind: haltInPOST, nodes: []string{"node-02"}},
 	}},
+	"a BMC is silent while its server gets a new system disk": {hasDaemon: true, pinsDisks: true, events: []event{
+		{kind: silentBMC, nodes: []string{"node-04"}, until: atRest},
+		{kind: swappedDisk, nodes: []string{"node-04"}},
+	}},
 	"a new node stops in POST": {events: []event{
 		{kind: addNode, nodes: []string{spare}, until: atBoot, pauseAt: spare},
 		{kind: haltInPOST, nodes: []string{spare}},

@@ -64,6 +64,18 @@ func (s story) involves(node string) bool {
 	return slices.ContainsFunc(s.events, func(e event) bool { return e.pauseAt == node || slices.Contains(e.nodes, node) })
 }
 
+// losesQuorumForGood reports whether an event destroys one of the two members that a reinstallation has left to etcd.
+func (s story) losesQuorumForGood(next event) bool {
+	if len(s.events) == 0 || next.kind != deadServer && next.kind != swappedDisk {
+		return false
+	}
+
+	last, victim := s.events[len(s.events)-1], next.nodes[0]
+	hasLeftEtcd := last.kind == reinstall && last.until == atBoot && slices.Contains(controlPlanes, last.pauseAt)
+
+	return hasLeftEtcd && victim != last.pauseAt && slices.Contains(controlPlanes, victim)
+}
+
 func (s story) hasJob() bool {
 	return slices.ContainsFunc(s.events, func(e event) bool { return eventKinds[e.kind].startsJob || eventKinds[e.kind].spends })
 }
@@ -135,7 +147,7 @@ func (d *drawer) drawEvent() (e event, fits bool) {
 
 	if kind.target != targetNone {
 		e.nodes = d.drawNodes(kind.target)
-		if len(e.nodes) == 0 {
+		if len(e.nodes) == 0 || d.story.losesQuorumForGood(e) {
 			return e, false
 		}
 	}

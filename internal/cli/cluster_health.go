@@ -141,7 +141,7 @@ func (s *session) clusterHealth(ctx context.Context, r *health.Cluster, timeout 
 		causes := causeWatch{s: s, deadline: deadline}
 		for nodes = r.Inspect(ctx); waits && r.Status() == health.Unhealthy && time.Until(deadline) > pause; nodes = r.Inspect(ctx) {
 			failed, _ := r.Check(ctx, timeout, progress) // it only repeats the first finding
-			if progress("waiting: " + cmp.Or(causes.describe(ctx), failed.Error)); clock.Sleep(ctx, pause) != nil {
+			if progress("waiting: " + cmp.Or(causes.describe(ctx, nodes), failed.Error)); clock.Sleep(ctx, pause) != nil {
 				return
 			}
 			timeout = max(time.Until(deadline), pause)

@@ -3,7 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/condition"
@@ -12,6 +14,8 @@ import (
 	"github.com/talos-provision/provision/internal/util/dialonce"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -21,6 +25,8 @@ type diagnosedReport struct {
 
 	// Condition is nil if nothing needs an operator.
 	Condition *web.Condition `json:"condition,omitempty"`
+
+	jobSteps map[string]string
 }
 
 // diagnoseReport adds the condition that every other view shows. The verdict stands without it, as on a laptop without a state.
@@ -41,6 +47,9 @@ func (s *session) diagnoseReport(ctx context.Context, report health.Report) diag
 		if err == nil {
 			result.Condition, err = s.diagnose(ctx, d, report.Cluster)
 		}
+		if result.Condition != nil {
+			result.jobSteps = readJobSteps(ctx, d, *result.Condition)
+		}
 
 		return err
 	})
@@ -60,9 +69,10 @@ type causeWatch struct {
 	cause string
 }
 
-// describe returns the first cause that lies in a machine, or "". It asks twice a minute, because that logs in to BMCs.
-func (w *causeWatch) describe(ctx context.Context) string {
-	const interval = 30 * time.Second
+// describe returns the causes that lie in the machines, and what a running job is waiting for, or "". It does not ask at every
+// call, because that logs in to BMCs.
+func (w *causeWatch) describe(ctx context.Context, nodes []health.Node) string {
+	const interval = 15 * time.Second
 	if time.Since(w.asked) < interval {
 		return w.cause
 	}
@@ -70,10 +80,21 @@ func (w *causeWatch) describe(ctx context.Context) string {
 	ctx, cancel := context.WithDeadline(ctx, w.deadline)
 	defer cancel()
 
-	var c web.Condition
+	var causes []string
 
-	err := w.s.withDaemon(dialonce.Remember(ctx), w.s.needToDiagnose(), func(ctx context.Context, d client) (err error) {
-		c, err = d.Diagnose(ctx, w.s.flags.cluster)
+	err := w.s.withDaemon(dialonce.Remember(ctx), w.s.needToDiagnose(), func(ctx context.Context, d client) error {
+		c, err := d.Diagnose(ctx, w.s.flags.cluster)
+
+		for _, b := range c.Blockers {
+			if b.Cause.IsOfMachines() {
+				causes = append(causes, b.Summary)
+			}
+		}
+
+		steps := readJobSteps(ctx, d, c)
+		if i := slices.IndexFunc(nodes, func(n health.Node) bool { return n.Stage == "" && steps[n.Node] != "" }); i >= 0 {
+			causes = append(causes, nodes[i].Node+": "+steps[nodes[i].Node])
+		}
 
 		return err
 	})
@@ -82,13 +103,27 @@ func (w *causeWatch) describe(ctx context.Context) string {
 	}
 
 	w.asked = time.Now()
-	w.cause = ""
-
-	if len(c.Blockers) > 0 && c.Blockers[0].Cause.IsOfMachines() {
-		w.cause = c.Blockers[0].Summary
-	}
+	w.cause = strings.Join(causes, "; ")
 
 	return w.cause
+}
+
+// readJobSteps returns the latest message of the running job about each node that it works on. The probes leave the BMCs of
+// those nodes to the job, which quotes them in a long wait.
+func readJobSteps(ctx context.Context, d client, c web.Condition) map[string]string {
+	steps := map[string]string{}
+	if c.Running == "" {
+		return steps
+	}
+
+	records, _ := d.Nodes(ctx, c.Cluster) // without them, the error of the connection is shown
+	for _, n := range records {
+		if state := lifecycle.State(n.State); !state.GivenUp() && state.Standing() != lifecycle.Done {
+			steps[n.Name] = n.Message
+		}
+	}
+
+	return steps
 }
 
 func (s *session) needToDiagnose() need {
@@ -131,9 +166,13 @@ func (s *session) addHardwareFaults(ctx context.Context, report health.Report) h
 func (s *session) hasStoredBlockers(ctx context.Context) (found bool) {
 	_ = s.withDaemon(ctx, optionalState, func(ctx context.Context, d client) error { // recallMachines has logged its error
 		c, err := s.condition(ctx, d, s.flags.cluster)
-		found = c != nil && len(c.Blockers) > 0
+		holds, errHolds := d.Holds(ctx)
 
-		return err
+		// Only a probe shows whether a removal that was given up has left a member on hold.
+		isRemoved := func(h store.Hold) bool { return h.Removed && h.Cluster == s.flags.cluster }
+		found = c != nil && len(c.Blockers) > 0 || slices.ContainsFunc(holds, isRemoved)
+
+		return errors.Join(err, errHolds)
 	})
 
 	return found
@@ -188,13 +227,13 @@ var problemsOfCauses = map[diagnosis.Cause]string{
 	diagnosis.PoweredOff: "powered off", diagnosis.InPOST: "in POST", diagnosis.FirmwareUpdate: "updating its firmware",
 }
 
-// listNodes says what the BMC reports, in place of the error of a connection, which can only guess.
+// listNodes says what the BMC or a running job reports, in place of the error of a connection, which can only guess.
 func (r diagnosedReport) listNodes() []health.Node {
 	nodes := slices.Clone(r.Nodes)
 
 	for i, n := range nodes {
 		b, _ := condition.FindCause(*cmp.Or(r.Condition, &web.Condition{}), n.Node)
-		if problem := problemsOfCauses[b.Cause]; problem != "" {
+		if problem := cmp.Or(problemsOfCauses[b.Cause], r.jobSteps[n.Node]); problem != "" && n.Stage == "" {
 			nodes[i].Problems = []string{problem}
 		}
 	}

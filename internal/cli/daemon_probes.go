@@ -108,7 +108,7 @@ func (s *session) showProbedHealth(ctx context.Context, remote *web.Client, pati
 	if err != nil {
 		return err
 	}
-	return s.concludeHealth(diagnosedReport{report, c}.withStepsAsHints())
+	return s.concludeHealth(diagnosedReport{Report: report, Condition: c}.withStepsAsHints())
 }
 
 func (s *session) readProbedHealth(ctx context.Context, remote *web.Client) (health.Report, error) {

@@ -42,21 +42,26 @@ func (n Node) isStuckInPOST() bool {
 	return n.report().Stage == bmcreport.Halted || !n.Starting && (isOverdue || n.report().HasCritical())
 }
 
-// quoteNodes returns the evidence of the first nodes as sentences. Of several nodes, it only repeats what differs.
+// quoteNodes returns the evidence of the first nodes as sentences. Nodes with the same evidence share one.
 func quoteNodes(nodes []Node, listEvidence func(Node) []string) (sentences []string) {
 	const mostSentences = 6
 
-	var said []string
+	var clauses []string
+
+	nodesOf := map[string][]Node{}
 
 	for _, n := range nodes {
 		for _, clause := range listEvidence(n) {
-			if slices.Contains(said, clause) || len(said) == mostSentences {
-				continue
+			if nodesOf[clause] == nil {
+				clauses = append(clauses, clause)
 			}
 
-			said = append(said, clause)
-			sentences = append(sentences, choose(nodes, strings.ToUpper(clause[:1])+clause[1:], n.Name+": "+clause)+".")
+			nodesOf[clause] = append(nodesOf[clause], n)
 		}
+	}
+
+	for _, clause := range clauses[:min(len(clauses), mostSentences)] {
+		sentences = append(sentences, choose(nodes, strings.ToUpper(clause[:1])+clause[1:], fold(nodesOf[clause])+": "+clause)+".")
 	}
 
 	return sentences
@@ -75,12 +80,21 @@ func (e examination) describeFirmwareUpdate(nodes []Node) Diagnosis {
 		return advice.PowerCycle.Of(e.Cluster, n.Name).Run().Noting("that can ruin the mainboard, so it must be confirmed at a terminal")
 	}
 
+	isOff := func(n Node) bool { return n.Power == Off }
+	powerOn := func(n Node) advice.Step { return advice.PowerOn.Of(e.Cluster, n.Name).Run() }
+
+	evidence := append(quoteBMCs(nodes), "That can take an hour, and no job cuts the power meanwhile.")
+	if i := slices.IndexFunc(nodes, isOff); i >= 0 {
+		evidence = append(evidence, nodes[i].Name+" is powered off. Some boards are, while their BIOS is written.")
+	}
+
 	return Diagnosis{
 		Summary:  say(nodes, "is updating its firmware", "are updating their firmware"),
-		Evidence: append(quoteBMCs(nodes), "That can take an hour, and no job cuts the power meanwhile."),
+		Evidence: evidence,
 		Next:     e.awaitHealth(),
 		Instead: slices.Concat(
 			[]advice.Step{e.openConsole(nodes).If("to watch it")},
+			offer(nodes, isOff, "has lost its power, and the update makes no progress", powerOn),
 			offer(nodes, Node.acceptsPowerCycle, "makes no progress for hours", override),
 		),
 	}

@@ -24,8 +24,15 @@ func (f Fault) String() string {
 	return f.Part + " is " + f.Severity + " (" + f.Text + ")"
 }
 
-// String returns the message with its severity.
-func (e Entry) String() string { return strings.TrimSuffix(e.Message, ".") + " (" + e.Severity + ")" }
+// String returns the message with its severity and its time, by which a reader tells it from a fault that has been repaired.
+func (e Entry) String() string {
+	text := strings.TrimSuffix(e.Message, ".") + " (" + e.Severity + ")"
+	if e.Time.IsZero() {
+		return text
+	}
+
+	return text + " at " + e.Time.UTC().Format("2006-01-02 15:04 MST")
+}
 
 // Describe returns all that may explain a silent machine as one text, or "".
 func (r Reading) Describe() string { return strings.Join(r.ListEvidence(), "; ") }
