@@ -257,3 +257,28 @@ func TestI16ADeadNodeThatComesBackDuringItsRemovalIsKept(t *testing.T) {
 		t.Errorf("the node was not kept: %+v", r)
 	}
 }
+
+func TestI15ANodeThatOnlyAnUpdateHasKeptDownIsNotWiped(t *testing.T) {
+	t.Parallel()
+	needs.E2E(t, "waits for the next reading of the BMC")
+
+	s := running(t, 1, 1, nil)
+	s.allowInstalls()
+	m := s.machine("node-02")
+	installation := m.Disk.State().Volume
+
+	s.undergo("node-02", fleet.UpdateStaging, fleet.Reset)
+	s.awaitMachine("the update", func() bool { return m.BMC().Trouble().Update != "" })
+
+	run := startCommand(t, append(strings.Fields("install --cluster prod --node node-02 --reinstall node-02 --no-drain --yes -o json --config"), s.ConfigFile())...)
+	run.await("the wait for the update", mentions("waiting up to"))
+
+	startTalos := m.PauseKernel()
+	s.undergo("node-02", fleet.UpdateEnd)
+	run.await("the end of the update", mentions("has ended"))
+	startTalos()
+
+	if status := run.end(); status != exitRefused || m.Disk.State().Volume != installation || len(m.Boots()) != 2 {
+		t.Errorf("exit status %d, after the boots %+v", status, m.Boots())
+	}
+}

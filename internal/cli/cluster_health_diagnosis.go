@@ -119,7 +119,7 @@ func readJobSteps(ctx context.Context, d client, c web.Condition) map[string]str
 	records, _ := d.Nodes(ctx, c.Cluster) // without them, the error of the connection is shown
 	for _, n := range records {
 		if state := lifecycle.State(n.State); !state.GivenUp() && state.Standing() != lifecycle.Done {
-			steps[n.Name] = n.Message
+			steps[n.Name] = strings.TrimPrefix(n.Message, "waiting: ")
 		}
 	}
 

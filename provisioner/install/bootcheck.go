@@ -64,7 +64,7 @@ func (b *bootCheck) warnOfUpdate(ctx context.Context, p PlanNode) []string {
 		return nil
 	}
 
-	return []string{reading.DescribeActivity() + "; it may come back by itself, and its reinstallation waits for the end of that"}
+	return []string{reading.DescribeActivity() + "; its reinstallation waits for the end of that, and leaves it alone if it boots then"}
 }
 
 // apply stops a node whose boot is certain to fail, and adds the other findings as warnings.

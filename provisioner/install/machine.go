@@ -10,6 +10,8 @@ import (
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // This file asks the BMC what a silent machine is doing.
@@ -49,7 +51,31 @@ func awaitUpdate(ctx context.Context, n *node, running *power.UpdateError) (tran
 		return transition{}, explainUpdate(n, err)
 	}
 
-	return transition{State: Pending, Message: "its firmware update has ended"}, nil
+	return transition{State: Pending, Message: "its firmware update has ended"}, awaitOwnBoot(ctx, n)
+}
+
+// awaitOwnBoot gives a machine that was silent when its wipe was ordered the time to boot its installation. The update may have
+// been all that kept it down, and then the preflight holds it (I15).
+func awaitOwnBoot(ctx context.Context, n *node) error {
+	wasSilent := n.reinstall && !n.begun && !n.foundEmpty && n.snapshot().FormerSystem == ""
+	if !wasSilent || n.host() == "" {
+		return nil
+	}
+
+	if err := n.tell(fmt.Sprintf("its firmware update has ended; it has %s to boot its installation before it is wiped", n.bootTimeout())); err != nil {
+		return err
+	}
+
+	for deadline := time.Now().Add(n.bootTimeout()); time.Now().Before(deadline); {
+		if n.c.opts.Prober.Probe(ctx, n.host()).State != talos.Unreachable {
+			return nil
+		}
+		if err := clock.Sleep(ctx, n.c.opts.PollInterval); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 // explainUpdate returns any other error as it is.

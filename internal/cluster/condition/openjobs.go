@@ -188,7 +188,7 @@ func (f Facts) offerWipeAnyway(j record.OpenJob, b web.Blocker) web.Blocker {
 	b.Instead = []advice.Step{wipe}
 
 	if slices.ContainsFunc(b.Nodes, func(name string) bool { return f.findHealth(name).Status != lifecycle.Healthy }) {
-		b.Evidence = []string{wording.FoldNames(b.Nodes) + " has come back, and is not healthy yet."}
+		b.Evidence = []string{wording.FoldNames(b.Nodes) + " has come back, and is not known to be healthy yet."}
 		b.Step = f.awaitHealth()
 
 		return f.offerGivingUp(b)
