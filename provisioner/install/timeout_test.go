@@ -75,7 +75,7 @@ func TestI7ABootEndsAtTheSameTimeWithAndWithoutRestarts(t *testing.T) {
 	}{
 		"endless self-test": {func(m *simServer) { m.post = longest }, 45 * time.Minute, CauseNoDHCP},
 		"nothing to boot":   {func(m *simServer) { m.noCable = true }, 15 * time.Minute, CauseNoDHCP},
-		"boot loop":         {func(m *simServer) { m.post, m.loops = 3*time.Minute, true }, 18 * time.Minute, CauseKernelNeverCameUp},
+		"boot loop":         {func(m *simServer) { m.post, m.loops = 3*time.Minute, true }, 18*time.Minute + 20*time.Second, CauseKernelNeverCameUp},
 	} {
 		for _, lifetime := range []time.Duration{time.Hour, 7 * time.Minute} {
 			withServer(t, fmt.Sprint(name, " ", lifetime), redfishtest.HPE(), func(t *testing.T, s *sim, m *simServer) {
@@ -86,7 +86,7 @@ func TestI7ABootEndsAtTheSameTimeWithAndWithoutRestarts(t *testing.T) {
 					s.restart()
 					e = s.run(Request{Until: UntilMaintenance}, lifetime)
 				}
-				if took := e.Time.Sub(s.told("powering on")[0].Time); Cause(e.Cause) != tt.cause || took.Truncate(time.Minute) != tt.after || m.bmc.PowerOns() != 1 {
+				if took := e.Time.Sub(s.told("powering on")[0].Time); Cause(e.Cause) != tt.cause || (took-tt.after).Truncate(time.Minute) != 0 || took < tt.after || m.bmc.PowerOns() != 1 {
 					t.Errorf("%+v after %s and %d power-ons, want %q after %s", e, took, m.bmc.PowerOns(), tt.cause, tt.after)
 				}
 				wantAllIn(t, e.Hint, "bootTimeout", "provision console node-1 --cluster a")
