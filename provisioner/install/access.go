@@ -19,42 +19,42 @@ type renderedConfig struct {
 
 // configOf returns the machine config of a node. It makes each config once, so that editing a file
 // has no effect on a run that has begun.
-func (c *Controller) configOf(n inventory.Node) (machineconfig.Config, bool, error) {
-	c.mu.Lock()
-	configs := c.inventory.Configs
-	r, known := c.configs[n.ID()]
-	c.mu.Unlock()
+func (env *environment) configOf(n inventory.Node) (machineconfig.Config, bool, error) {
+	env.mu.Lock()
+	configs := env.inventory.Configs
+	r, known := env.configs[n.ID()]
+	env.mu.Unlock()
 	if configs == nil {
 		return machineconfig.Config{}, false, nil
 	}
 	if !known {
 		r.config, r.has, r.err = configs.Render(n)
-		c.mu.Lock()
-		c.configs[n.ID()] = r
-		c.mu.Unlock()
+		env.mu.Lock()
+		env.configs[n.ID()] = r
+		env.mu.Unlock()
 	}
 	return r.config, r.has, r.err
 }
 
 // access returns what reaches the configured nodes of the node's cluster. It returns nil if the
 // inventory names no talosconfig.
-func (c *Controller) access(n inventory.Node) (Admin, error) {
-	access := c.current().Access
+func (env *environment) access(n inventory.Node) (Admin, error) {
+	access := env.current().Access
 	if access == nil {
 		return nil, nil //nolint:nilnil // a missing talosconfig is no error, because a cluster that ends in maintenance needs none
 	}
 	return access(n, func(observed identity.Facts) error {
-		if c.fleet.IsNode(n, observed) {
+		if env.fleet.IsNode(n, observed) {
 			return nil
 		}
-		return failed(CauseWrongMachine, "the machine that responds is not %s: %s", n.Name, c.fleet.Match(observed).Reason)
+		return failed(CauseWrongMachine, "the machine that responds is not %s: %s", n.Name, env.fleet.Match(observed).Reason)
 	})
 }
 
 // adminOf is like access, but never returns nil. Without access, the result answers every call with
 // an error. Use it if the plan has checked the access, or if no answer is acceptable.
-func (c *Controller) adminOf(n inventory.Node) wholeAdmin {
-	admin, err := c.access(n)
+func (env *environment) adminOf(n inventory.Node) wholeAdmin {
+	admin, err := env.access(n)
 	switch {
 	case err != nil:
 		admin = noAccess{err}

@@ -19,15 +19,15 @@ func (c *Controller) addNodes(r *run, plan Plan) ([]*node, error) {
 	if err := c.noteInstalled(r, plan); err != nil {
 		return nil, err
 	}
-	known, err := machines.Load(c.opts.Store)
+	known, err := machines.Load(c.env.opts.Store)
 	if err != nil {
 		return nil, err
 	}
-	r.observer = c.observer(known)
+	r.observer = c.env.observer(known)
 	planned := plan.included()
 	nodes := make([]*node, 0, len(planned))
 	for _, p := range planned {
-		n, err := c.newNode(r, p, known)
+		n, err := c.env.newNode(r, p, known)
 		if err != nil {
 			return nil, err
 		}
@@ -40,7 +40,7 @@ func (c *Controller) addNodes(r *run, plan Plan) ([]*node, error) {
 		return nil, err
 	}
 	c.placeByLeases(nodes)
-	if err := c.register(nodes...); err != nil {
+	if err := c.env.active.register(nodes...); err != nil {
 		return nil, err
 	}
 	var group errgroup.Group // the store needs one fsync for all records that are written at the same time
@@ -52,7 +52,7 @@ func (c *Controller) addNodes(r *run, plan Plan) ([]*node, error) {
 		err = c.forgetNames(nodes)
 	}
 	if err != nil {
-		c.unregister(nodes)
+		c.unregister(nodes...)
 		return nil, err
 	}
 	return nodes, nil
@@ -64,7 +64,7 @@ func (c *Controller) addNodes(r *run, plan Plan) ([]*node, error) {
 func (c *Controller) keepDisplaced(nodes []*node, known *machines.Known) error {
 	var displaced []store.Machine
 	for _, n := range nodes {
-		record, found, err := c.opts.Store.Node(n.Cluster, n.Name)
+		record, found, err := c.env.opts.Store.Node(n.Cluster, n.Name)
 		if err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func (c *Controller) keepDisplaced(nodes []*node, known *machines.Known) error {
 	if len(displaced) == 0 {
 		return nil
 	}
-	return c.opts.Store.SaveMachines(displaced...)
+	return c.env.opts.Store.SaveMachines(displaced...)
 }
 
 // noteInstalled stores the installations that the plan has met.
@@ -89,7 +89,7 @@ func (c *Controller) noteInstalled(r *run, plan Plan) error {
 	if len(met) == 0 {
 		return nil
 	}
-	return observation.Note(c.opts.Store, r.ID, met...)
+	return observation.Note(c.env.opts.Store, r.ID, met...)
 }
 
 // forgetNames renames what is stored under the former names of the run's machines. If a former name
@@ -97,20 +97,20 @@ func (c *Controller) noteInstalled(r *run, plan Plan) error {
 // their names.
 func (c *Controller) forgetNames(nodes []*node) error {
 	for _, n := range nodes {
-		if err := n.machine.RenameHold(c.opts.Store); err != nil {
+		if err := n.machine.RenameHold(c.env.opts.Store); err != nil {
 			return err
 		}
 		if n.machine.Was() == "" || n.machineRecord.ID == "" {
 			continue
 		}
-		record, found, err := c.opts.Store.Node(n.machine.Cluster, n.machine.Node)
+		record, found, err := c.env.opts.Store.Node(n.machine.Cluster, n.machine.Node)
 		if err != nil {
 			return err
 		}
 		if !found || record.Machine != "" && record.Machine != n.machine.ID {
 			continue
 		}
-		if err := c.opts.Store.Rename(n.machine.Cluster, n.machine.Node, n.Cluster, n.Name); err != nil {
+		if err := c.env.opts.Store.Rename(n.machine.Cluster, n.machine.Node, n.Cluster, n.Name); err != nil {
 			return err
 		}
 	}
@@ -120,24 +120,24 @@ func (c *Controller) forgetNames(nodes []*node) error {
 // placeByLeases looks up the addresses of nodes that an earlier process was booting and that have
 // no static address. They may have come up meanwhile and wait there (I8).
 func (c *Controller) placeByLeases(nodes []*node) {
-	leases := sync.OnceValue(c.leases)
+	leases := sync.OnceValue(c.env.leases)
 	for _, n := range nodes {
 		if !n.resumed || n.IP != "" || n.record.Address != "" {
 			continue
 		}
 		if ip, err := netip.ParseAddr(leasedTo(leases(), slices.Concat(n.MACs, n.record.Facts.MACs))); err == nil {
-			n.seen.source = ip
+			n.trace.seen.source = ip
 		}
 	}
 }
 
 // leases returns the addresses that our DHCP gave to each MAC. It returns nil if another server
 // gives them.
-func (c *Controller) leases() map[string][]netip.Addr {
-	if c.opts.Leases == nil {
+func (env *environment) leases() map[string][]netip.Addr {
+	if env.opts.Leases == nil {
 		return nil
 	}
-	return c.opts.Leases()
+	return env.opts.Leases()
 }
 
 // leasedTo returns the address of the first MAC that has a lease, or "".

@@ -9,8 +9,8 @@ import (
 // noteSource stores the address from DHCP of a node that is not confirmed yet. Otherwise a
 // controller that continues would not know where the node is.
 func (n *node) noteSource(r *store.Node) {
-	if n.IP == "" && !r.SeenInMaintenance && n.seen.source.IsValid() {
-		r.Address = n.seen.source.String()
+	if source := n.trace.observed().source; n.IP == "" && !r.SeenInMaintenance && source.IsValid() {
+		r.Address = source.String()
 	}
 }
 
@@ -23,7 +23,7 @@ func (n *node) host() string {
 	if n.IP != "" {
 		return n.IP
 	}
-	if source := n.observed().source; source.IsValid() {
+	if source := n.trace.observed().source; source.IsValid() {
 		return source.String()
 	}
 	return n.snapshot().Address
@@ -37,7 +37,7 @@ func (n *node) hosts() []string {
 		return []string{n.IP}
 	}
 	var hosts []string
-	if source := n.observed().source; source.IsValid() {
+	if source := n.trace.observed().source; source.IsValid() {
 		hosts = append(hosts, source.String())
 	}
 	known := []string{n.snapshot().Address}

@@ -14,9 +14,9 @@ import (
 
 // holdAddressTakers holds each node whose machine config has the ip of another node that is running, and would cut it off.
 // Nodes that are reinstalled together may exchange their addresses.
-func (c *Controller) holdAddressTakers(ctx context.Context, plan *Plan) {
+func (pl *planner) holdAddressTakers(ctx context.Context, plan *Plan) {
 	owners := map[string]string{}
-	for _, n := range c.current().of(plan.Cluster) {
+	for _, n := range pl.env.current().of(plan.Cluster) {
 		owners[n.IP] = n.Name
 	}
 	for _, p := range plan.Nodes {
@@ -31,7 +31,7 @@ func (c *Controller) holdAddressTakers(ctx context.Context, plan *Plan) {
 		for _, use := range p.config.AddressUses(p.node) {
 			address := use.Address.String()
 			taken := use.Kind == inventory.AddressConfig && owners[address] != "" && address != p.host
-			if taken && c.opts.Prober.Probe(ctx, address).State == talos.Configured {
+			if taken && pl.env.opts.Prober.Probe(ctx, address).State == talos.Configured {
 				f := held(CauseMachineConfig, "its machine config has the address %s, at which %s is running", address, owners[address])
 				plan.Nodes[i] = p.refuseConfig(f, "correct the address in its machine config or its patches, or the ip in the node files")
 			}
@@ -41,15 +41,15 @@ func (c *Controller) holdAddressTakers(ctx context.Context, plan *Plan) {
 
 // judgeAddresses warns of each node that a run would give an address that is in use. It holds none, because a machine
 // that replaces a dead one may keep its address.
-func (c *Controller) judgeAddresses(ctx context.Context, plan *Plan, known *machines.Known) {
+func (pl *planner) judgeAddresses(ctx context.Context, plan *Plan, known *machines.Known) {
 	getsAddress := func(p PlanNode) bool { return p.Action == ActionInstall || p.Action == ActionConfigure }
 	if !slices.ContainsFunc(plan.Nodes, getsAddress) {
 		return
 	}
-	current := c.current()
+	current := pl.env.current()
 	others := known.AddressUses(current.Nodes)
 	if slices.ContainsFunc(plan.Nodes, func(p PlanNode) bool { return getsAddress(p) && p.Until.Installs() }) {
-		others = append(others, c.configAddresses(ctx, current.of(plan.Cluster))...) // other clusters need other secrets
+		others = append(others, pl.configAddresses(ctx, current.of(plan.Cluster))...) // other clusters need other secrets
 	}
 	used := inventory.UsedAddresses(current.Nodes, others...)
 	for i, p := range plan.Nodes {
@@ -64,14 +64,14 @@ func (c *Controller) judgeAddresses(ctx context.Context, plan *Plan, known *mach
 }
 
 // configAddresses returns the addresses in the machine configs of some nodes. Validation reports a config that cannot be rendered.
-func (c *Controller) configAddresses(ctx context.Context, nodes []inventory.Node) []inventory.AddressUse {
+func (pl *planner) configAddresses(ctx context.Context, nodes []inventory.Node) []inventory.AddressUse {
 	uses := make([][]inventory.AddressUse, len(nodes))
 	var group errgroup.Group
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for i, n := range nodes {
 		group.Go(func() error {
 			if ctx.Err() == nil {
-				config, _, _ := c.configOf(n)
+				config, _, _ := pl.env.configOf(n)
 				uses[i] = config.AddressUses(n)
 			}
 			return nil

@@ -17,7 +17,7 @@ import (
 // approve stores what a run may do, before it touches a machine (I18). nodes are those of plan.included.
 func (c *Controller) approve(r *run, plan Plan, nodes []*node) error {
 	r.Approved = new(plan.approval(r.Approved, func(i int, _ PlanNode) machines.Found { return nodes[i].machine }))
-	_, _, err := c.opts.Store.BeginRun(r.Run)
+	_, _, err := c.env.opts.Store.BeginRun(r.Run)
 	return err
 }
 
@@ -109,7 +109,9 @@ func (r *run) approval() approval.Plan {
 }
 
 // refusal returns the reason against a step, or nil. now is what the cluster's guards say.
-func (n *node) refusal(action preflight.Action, losses []preflight.Loss, now approval.Now) *approval.Refusal {
+func (pm *permits) refusal(action preflight.Action, losses []preflight.Loss, now approval.Now) *approval.Refusal {
+	n := pm.node
+
 	if n.bootedOver {
 		return nil // a step of a rollout, which has its own plan
 	}
@@ -132,13 +134,15 @@ func (n *node) refusal(action preflight.Action, losses []preflight.Loss, now app
 			next.Losses[i].Survivor = slices.ContainsFunc(l.Volumes, func(v talos.Volume) bool { return v.Kind != talos.SystemVolume })
 		}
 	}
-	now.Withdrawn = n.withdrawn()
+	now.Withdrawn = pm.withdrawn()
 	return approval.Authorize(n.run.approval(), next, now)
 }
 
 // authorize returns the failure that holds the node, unless a step lies within the approved plan and passes the guards.
-func (n *node) authorize(action preflight.Action, losses []preflight.Loss, v verdict) error {
-	refusal := n.refusal(action, losses, v.Now)
+func (pm *permits) authorize(action preflight.Action, losses []preflight.Loss, v verdict) error {
+	n := pm.node
+
+	refusal := pm.refusal(action, losses, v.Now)
 	switch {
 	case refusal == nil:
 		return nil
@@ -160,8 +164,10 @@ func (n *node) authorize(action preflight.Action, losses []preflight.Loss, v ver
 
 // withdrawn says why the newest inventory no longer asks for the node's installation, or returns "". Work that has
 // begun goes on, because the machine would stay off, or empty.
-func (n *node) withdrawn() string {
-	if n.begun || n.c.current().installs(n.Node) {
+func (pm *permits) withdrawn() string {
+	n := pm.node
+
+	if n.begun || n.env.current().installs(n.Node) {
 		return ""
 	}
 	return "it no longer has install: true in the inventory"

@@ -38,16 +38,16 @@ func TestARunDestroysOnlyWhatWasApproved(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if err := c.approve(r, plan, []*node{n}); err != nil {
+				if err := c.approve(r, plan, []*node{n.node}); err != nil {
 					t.Fatal(err)
 				}
 				c.endRun(r)
 				n.run = r
 			}
-			if err := n.authorize(preflight.Configure, disk("/dev/sda", "A"), verdict{}); causeOf(err) != tt.want {
+			if err := n.powerCycle.permits.authorize(preflight.Configure, disk("/dev/sda", "A"), verdict{}); causeOf(err) != tt.want {
 				t.Errorf("%v, want cause %q", err, tt.want)
 			}
-			if err := n.authorize(preflight.Wipe, nil, verdict{}); causeOf(err) != CauseHeld {
+			if err := n.powerCycle.permits.authorize(preflight.Wipe, nil, verdict{}); causeOf(err) != CauseHeld {
 				t.Errorf("a wipe without --reinstall: %v", err)
 			}
 		})
@@ -57,12 +57,12 @@ func TestARunDestroysOnlyWhatWasApproved(t *testing.T) {
 func TestTheNewestInventoryWithdrawsWorkThatHasNotBegun(t *testing.T) {
 	t.Parallel()
 	c, n, _ := inLife(t, &site{}, Pending, stepNone)
-	c.inventory.Nodes[0].Install = false
-	if err := n.authorize(preflight.Install, nil, verdict{}); causeOf(err) != CauseHeld {
+	c.env.inventory.Nodes[0].Install = false
+	if err := n.powerCycle.permits.authorize(preflight.Install, nil, verdict{}); causeOf(err) != CauseHeld {
 		t.Errorf("before it has begun: %v", err)
 	}
 	n.begun = true
-	if err := n.authorize(preflight.Install, nil, verdict{}); err != nil {
+	if err := n.powerCycle.permits.authorize(preflight.Install, nil, verdict{}); err != nil {
 		t.Errorf("after it has begun: %v", err)
 	}
 }
@@ -79,11 +79,11 @@ func TestARefusedReinstallationNamesItsDataWipeOnce(t *testing.T) {
 	t.Parallel()
 
 	c, n, _ := inLife(t, &site{}, Pending, stepNone)
-	c.inventory.Nodes[0].Install = false
+	c.env.inventory.Nodes[0].Install = false
 	n.reinstall = true
 	n.record.DataWipe = &store.DataWipe{Method: "fast"}
 
-	refused := n.authorize(preflight.Install, nil, verdict{})
+	refused := n.powerCycle.permits.authorize(preflight.Install, nil, verdict{})
 	if refused == nil {
 		t.Fatal("the inventory has not withdrawn the work")
 	}

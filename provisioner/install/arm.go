@@ -20,22 +20,28 @@ const powerTimeout = 12 * time.Minute
 // ejectTimeout limits the clean-up after a boot from virtual media.
 const ejectTimeout = 3 * time.Minute
 
-// arm is the handler of Identified. It sets the one-time network boot and reads it back. If the BMC
+// powerCycle is the phase that makes a machine with a BMC boot from the network once.
+type powerCycle struct {
+	node    *node
+	bmc     *bmcSession
+	guards  *serviceGuards
+	permits *permits
+	turns   *turns
+	gate    *powerGate
+
+	// resumeStep is the step that the previous process stored. It is cleared after it was compared with the machine.
+	resumeStep step
+	// restartDue means that this process has prepared a restart, and has not sent it.
+	restartDue bool
+}
+
+// arm is the work of Identified. It sets the one-time network boot and reads it back. If the BMC
 // does not keep the setting, the node fails before its power is touched (I4). Only a machine that must be
 // off for the setting goes on without it, and rearm checks it.
-func arm(ctx context.Context, n *node) (transition, error) {
-	if err := n.mayPower(ctx); err != nil {
-		return transition{}, err
-	}
-	if n.outlet.Outlet != nil {
-		return prepareOutlet(ctx, n)
-	}
-	if n.manual {
-		return n.askPerson(personHint), nil
-	}
-	override, err := n.armBoot(ctx)
-	if errors.Is(err, bmc.ErrMustBeOff) && !n.BMC.NeverOff {
-		n.wasOn = true
+func (pc *powerCycle) arm(ctx context.Context) (transition, error) {
+	override, err := pc.bmc.armBoot(ctx, pc.permits.permit)
+	if errors.Is(err, bmc.ErrMustBeOff) && !pc.node.BMC.NeverOff {
+		pc.bmc.wasOn = true
 		return transition{State: Armed, Message: "in POST, where its BMC does not accept a one-time boot; it will be set while the machine is off"}, nil
 	}
 	if err != nil {
@@ -44,141 +50,131 @@ func arm(ctx context.Context, n *node) (transition, error) {
 	return transition{State: Armed, Message: fmt.Sprintf("one-time boot set and read back: %s %s %s", override.Target, override.Enabled, override.Mode)}, nil
 }
 
-// powerCycle is the handler of Armed. It powers the machine off, arms it again and powers it on,
+// takeStep is the work of Armed. It powers the machine off, arms it again and powers it on,
 // because some BMCs drop the boot override when the power goes (jetlag#18, metal-operator#938).
 // From the power-off on, an interruption does not stop it. Otherwise the machine would stay off.
-func powerCycle(ctx context.Context, n *node) (transition, error) {
+func (pc *powerCycle) takeStep(ctx context.Context) (transition, error) {
+	n := pc.node
+
 	at := step(n.snapshot().Step)
 	if at == stepNone {
-		return beginCycle(ctx, n)
-	}
-	if at == stepAsking {
-		return awaitPerson(ctx, n)
-	}
-	if at == stepSwitching {
-		return switchOutlet(ctx, n)
+		return pc.beginCycle(ctx)
 	}
 	if err := ctx.Err(); err != nil && (at == stepPoweringOff || preflight.MayStart(n.machine) != nil) {
 		return transition{}, err // it is still on, or must not fall back to its disk when nobody serves its network boot
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), powerTimeout)
 	defer cancel()
-	if err := n.openBMC(ctx); err != nil {
+	if err := pc.bmc.open(ctx); err != nil {
 		return transition{}, err
 	}
-	if next := n.recheck(ctx); next.State != "" {
+	if next := pc.recheck(ctx); next.State != "" {
 		return next, nil
 	}
 	switch {
 	case at == stepLeavingEtcd:
-		return leaveEtcd(ctx, n)
+		return pc.leaveEtcd(ctx)
 	case at == stepPoweringOff && n.BMC.NeverOff:
-		return prepareRestart(ctx, n)
+		return pc.prepareRestart(ctx)
 	case at == stepPoweringOff:
-		return powerOff(ctx, n)
+		return pc.powerOff(ctx)
 	case at == stepOff:
-		return rearm(ctx, n)
+		return pc.rearm(ctx)
 	default:
-		return powerOn(ctx, n)
+		return pc.powerOn(ctx)
 	}
 }
 
 // recheck compares the power-cycle step that the previous process stored with the present power
 // state. That process may have died before it carried out the step. Somebody may also have changed
 // the power since. The zero transition means that step and power agree.
-func (n *node) recheck(ctx context.Context) transition {
-	stored := n.resumeStep
-	n.resumeStep = stepNone
+func (pc *powerCycle) recheck(ctx context.Context) transition {
+	n := pc.node
+
+	stored := pc.resumeStep
+	pc.resumeStep = stepNone
 	switch {
-	case stored == stepOff && n.wasOn:
-		return transition{State: Armed, Step: stepPoweringOff, Message: "was powered on again after the power-off; " + n.cycleWords()}
-	case stored == stepPoweringOn && !n.wasOn:
+	case stored == stepOff && pc.bmc.wasOn:
+		return transition{State: Armed, Step: stepPoweringOff, Message: "was powered on again after the power-off; " + pc.cycleWords()}
+	case stored == stepPoweringOn && !pc.bmc.wasOn:
 		n.amend(func(r *store.Node) { r.Attempts-- })
 		return transition{State: Armed, Step: stepOff, Message: "still off after the power-on request"}
-	case stored == stepPoweringOn && n.BMC.NeverOff && n.missedRestart(ctx):
+	case stored == stepPoweringOn && n.BMC.NeverOff && pc.missedRestart(ctx):
 		n.amend(func(r *store.Node) { r.Attempts-- })
 		return transition{State: Armed, Step: stepPoweringOff, Message: "still running after the restart request"}
 	}
 	return transition{}
 }
 
-// beginCycle is the first step of powerCycle.
-func beginCycle(ctx context.Context, n *node) (transition, error) {
-	if err := n.mayPower(ctx); err != nil {
+// beginCycle is the first step of the power cycle.
+func (pc *powerCycle) beginCycle(ctx context.Context) (transition, error) {
+	if err := pc.node.mayPower(ctx); err != nil {
 		return transition{}, err
 	}
-	if n.mustLeaveEtcd() {
+	if pc.node.mustLeaveEtcd() {
 		return transition{State: Armed, Step: stepLeavingEtcd, Message: "leaving etcd"}, nil
 	}
-	return transition{State: Armed, Step: stepPoweringOff, Message: n.cycleWords()}, nil
+	return transition{State: Armed, Step: stepPoweringOff, Message: pc.cycleWords()}, nil
 }
 
-// powerOff is a step of powerCycle.
-func powerOff(ctx context.Context, n *node) (transition, error) {
-	if err := n.permitCycle(ctx); err != nil {
-		return transition{}, n.disarm(ctx, err)
+// powerOff is a step of the power cycle.
+func (pc *powerCycle) powerOff(ctx context.Context) (transition, error) {
+	if err := pc.permits.permitCycle(ctx); err != nil {
+		return transition{}, pc.bmc.disarm(ctx, err)
 	}
-	err := n.session.PowerOff(ctx, n.permit)
+	err := pc.bmc.current.PowerOff(ctx, pc.permits.permit)
 	if running, isUpdate := errors.AsType[*power.UpdateError](err); isUpdate { // it has begun since the node was armed
-		_ = n.disarm(ctx, err) // it returns that error
+		_ = pc.bmc.disarm(ctx, err) // it returns that error
 
-		return awaitUpdate(ctx, n, running)
+		return pc.turns.awaitUpdate(ctx, running)
 	}
 	if err != nil {
-		return transition{}, n.powerBackOn(ctx, err) // the machine may be off in spite of the error
+		return transition{}, pc.powerBackOn(ctx, err) // the machine may be off in spite of the error
 	}
-	n.noteOff()
-	n.notePower(bmc.Off)
+	pc.guards.noteOff()
+	pc.node.notePower(bmc.Off)
 	return transition{State: Armed, Step: stepOff, Message: "powered off"}, nil
-}
-
-// disarm takes the one-time boot back from a machine that may not be power cycled after all. It returns
-// the refusal.
-func (n *node) disarm(ctx context.Context, refusal error) error {
-	if n.session == nil || lifecycle.IsStoreError(refusal) {
-		return refusal
-	}
-	if err := n.session.Disarm(ctx); err != nil {
-		n.c.opts.Log.Warn("the one-time boot could not be cleared: clear it with `provision bmc boot clear`", "node", n.ID(), "error", err)
-	}
-	return refusal
 }
 
 // powerBackOn powers a machine on again after an error in its power cycle, if it was on before. It
 // then boots as usual (I6). A resumed machine counts as on before, because an earlier process
 // powered it off. The result contains err.
-func (n *node) powerBackOn(ctx context.Context, err error) error {
-	if !n.wasOn && !n.resumed || preflight.MayStart(n.machine) != nil {
+func (pc *powerCycle) powerBackOn(ctx context.Context, err error) error {
+	n := pc.node
+
+	if !pc.bmc.wasOn && !n.resumed || preflight.MayStart(n.machine) != nil {
 		return err
 	}
-	if late := n.c.powerOns.Wait(ctx, n.powerGroups()...); late != nil {
+	if late := pc.gate.powerOns.Wait(ctx, n.powerGroups()...); late != nil {
 		return errors.Join(err, late)
 	}
 	n.amend(func(r *store.Node) { r.LastPowerOn = time.Now() })
-	if stillOff := n.session.PowerOn(ctx); stillOff != nil {
+	if stillOff := pc.bmc.current.PowerOn(ctx); stillOff != nil {
 		return errors.Join(err, stillOff)
 	}
 	n.notePower(bmc.On)
 	return err
 }
 
-// rearm is a step of powerCycle. It sets the boot override again while the power is off. If this
+// rearm is a step of the power cycle. It sets the boot override again while the power is off. If this
 // fails, a machine that was on before is powered back on.
-func rearm(ctx context.Context, n *node) (transition, error) {
+func (pc *powerCycle) rearm(ctx context.Context) (transition, error) {
+	n := pc.node
+
 	if err := n.mayAct(ctx); err != nil {
 		return transition{}, err
 	}
-	if err := n.permitRearm(ctx); lifecycle.IsStoreError(err) {
+	if err := pc.permits.permitRearm(ctx); lifecycle.IsStoreError(err) {
 		return transition{}, err
 	} else if err != nil {
-		return transition{}, n.powerBackOn(ctx, n.disarm(ctx, err))
+		return transition{}, pc.powerBackOn(ctx, pc.bmc.disarm(ctx, err))
 	}
-	if _, err := n.armBoot(ctx); err != nil {
-		return transition{}, n.refusedWhileOff(ctx, err)
+	if _, err := pc.bmc.armBoot(ctx, pc.permits.permit); err != nil {
+		return transition{}, pc.refusedWhileOff(ctx, err)
 	}
 	// The power-ons have a window of their own, because the BMCs took different times (I10).
-	if err := n.c.powerOns.Wait(ctx, n.powerGroups()...); err != nil {
-		return transition{}, n.powerBackOn(ctx, err)
+	if err := pc.gate.powerOns.Wait(ctx, n.powerGroups()...); err != nil {
+		return transition{}, pc.powerBackOn(ctx, err)
 	}
 	n.beginAttempt()
 	return transition{State: Armed, Step: stepPoweringOn, Message: "powering on"}, nil
@@ -186,13 +182,12 @@ func rearm(ctx context.Context, n *node) (transition, error) {
 
 // beginAttempt counts a boot before it begins (I7), and forgets the last one.
 func (n *node) beginAttempt() {
-	n.forgetRequests()
+	n.trace.forgetRequests()
 	n.renewToken()
 	n.countAttempt()
 }
 
 func (n *node) countAttempt() {
-	n.lastObstacle = ""
 	n.amend(func(r *store.Node) {
 		r.Attempts++
 		if n.IP == "" {
@@ -204,36 +199,38 @@ func (n *node) countAttempt() {
 
 // refusedWhileOff ends a power cycle in which the machine could not be armed. It replaces the usual
 // hints for an override, because they say that the power was not touched.
-func (n *node) refusedWhileOff(ctx context.Context, err error) error {
+func (pc *powerCycle) refusedWhileOff(ctx context.Context, err error) error {
 	if !errors.Is(err, bmc.ErrOverrideRefused) && !errors.Is(err, bmc.ErrOverrideNotKept) {
-		return n.powerBackOn(ctx, err)
+		return pc.powerBackOn(ctx, err)
 	}
 	if told, ok := errors.AsType[*bmc.Error](err); ok {
 		told.Hint = ""
 	}
-	f := classify(n.powerBackOn(ctx, err))
+	f := classify(pc.powerBackOn(ctx, err))
 	f.Hint = "this happened while it was off, and a machine that was on before is powered back on; check that network boot is enabled in the BIOS setup, bmc.bootMode, and the BMC firmware version"
 	return f
 }
 
-// powerOn is a step of powerCycle.
-func powerOn(ctx context.Context, n *node) (transition, error) {
+// powerOn is a step of the power cycle.
+func (pc *powerCycle) powerOn(ctx context.Context) (transition, error) {
+	n := pc.node
+
 	if err := n.mayAct(ctx); err != nil {
 		return transition{}, err
 	}
-	n.startRecording(ctx)
-	start, did := n.session.PowerOn, "powered on"
-	if n.restartDue {
-		start, did = n.restart, "restarted"
+	pc.bmc.startRecording(ctx)
+	start, did := pc.bmc.current.PowerOn, "powered on"
+	if pc.restartDue {
+		start, did = pc.restart, "restarted"
 	}
 	if err := start(ctx); err != nil {
 		return transition{}, err
 	}
-	n.cycled, n.permit = true, preflight.Permit{}
+	pc.permits.cycled, pc.permits.permit = true, preflight.Permit{}
 	n.notePower(bmc.On)
 	// The machine now boots for minutes, and the session is not needed meanwhile.
-	n.closeBMC(ctx)
-	n.freeCycleSlot()
+	pc.bmc.close(ctx)
+	pc.turns.freeCycleSlot()
 	attempt := n.snapshot().Attempts
-	return transition{State: PowerCycled, Message: fmt.Sprintf("%s, attempt %d of %d", did, attempt, n.c.budgets().Attempts)}, nil
+	return transition{State: PowerCycled, Message: fmt.Sprintf("%s, attempt %d of %d", did, attempt, n.env.budgets().Attempts)}, nil
 }

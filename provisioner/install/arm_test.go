@@ -83,8 +83,8 @@ func TestI1NoSessionStaysOpenWithAnotherMachine(t *testing.T) {
 	t.Parallel()
 	s := &site{}
 	_, n, _ := inLife(t, s, Pending, stepNone)
-	n.c.opts.Dial = func(context.Context, inventory.Node) (BMC, error) { return bmcOf{s, board2}, nil }
-	if err := n.openBMC(t.Context()); err == nil || classify(err).Cause != CauseIdentity || n.session != nil {
-		t.Errorf("%v, and the session is %v", err, n.session)
+	n.env.opts.Dial = func(context.Context, inventory.Node) (BMC, error) { return bmcOf{s, board2}, nil }
+	if err := n.bmc.open(t.Context()); err == nil || classify(err).Cause != CauseIdentity || n.bmc.current != nil {
+		t.Errorf("%v, and the session is %v", err, n.bmc.current)
 	}
 }

@@ -54,7 +54,7 @@ func TestI12ThePlanNamesWhatKeepsAServerFromBooting(t *testing.T) {
 	})
 	withServer(t, "a server that turns out to need a boot is asked afterwards", dellWithPXE("Disabled"), func(t *testing.T, s *sim, _ *simServer) {
 		n := s.options.Inventory.Nodes[0]
-		checks := bootChecks{n.ID(): {bmcs: s.c.bmcs(), skipped: true}}
+		checks := bootChecks{n.ID(): {bmcs: s.c.env.bmcs(), skipped: true}}
 		if p := checks.apply(t.Context(), PlanNode{node: n, Action: ActionInstall}); p.Cause != CauseCannotBoot {
 			t.Errorf("%+v", p)
 		}

@@ -27,18 +27,20 @@ func bootKind(n inventory.Node) bmc.BootKind {
 var binaries = map[string]string{"amd64": bootfile.SNPOnly, "arm64": bootfile.ARM64}
 
 // bootRequest returns what the BMC is asked to boot once.
-func (n *node) bootRequest() bmc.BootRequest {
+func (bs *bmcSession) bootRequest() bmc.BootRequest {
+	n := bs.node
+
 	r := bmc.BootRequest{Kind: bootKind(n.Node)}
 	switch r.Kind {
 	case bmc.BootHTTP:
 		r.DHCPKnowsURI = true
 		if n.SecureBoot {
-			r.HTTPBootURI = n.ukiURI()
+			r.HTTPBootURI = bs.ukiURI()
 			break
 		}
-		r.HTTPBootURI = n.c.opts.BootURL + "/ipxe/" + binaries[n.Arch]
+		r.HTTPBootURI = n.env.opts.BootURL + "/ipxe/" + binaries[n.Arch]
 	case bmc.BootMedia:
-		r.MediaURI = n.c.opts.BootURL + "/image/" + iso(n.Node).String()
+		r.MediaURI = n.env.opts.BootURL + "/image/" + iso(n.Node).String()
 	case bmc.BootPXE, bmc.BootDisk:
 	}
 	return r
@@ -62,19 +64,21 @@ func ImagesOf(n inventory.Node) []assets.Ref {
 
 // takeBackBoot removes what would boot the node from the network again, after it has come up or was
 // given up. This is the virtual medium, or an override that the BMC keeps for every boot.
-func (n *node) takeBackBoot(ctx context.Context) {
+func (bs *bmcSession) takeBackBoot(ctx context.Context) {
+	n := bs.node
+
 	lasts := n.snapshot().OverrideLasts
 	if bootKind(n.Node) != bmc.BootMedia && !lasts {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ejectTimeout)
 	defer cancel()
-	err := n.openBMC(ctx)
+	err := bs.open(ctx)
 	if err == nil {
-		err = n.session.Disarm(ctx)
+		err = bs.current.Disarm(ctx)
 	}
 	if err != nil {
-		n.c.opts.Log.Warn("the one-time boot could not be cleared and may happen again: clear it with `provision bmc boot clear` and `provision bmc media eject`",
+		n.env.opts.Log.Warn("the one-time boot could not be cleared and may happen again: clear it with `provision bmc boot clear` and `provision bmc media eject`",
 			"node", n.ID(), "bmc", n.BMC.Address, "error", err)
 		return
 	}
@@ -84,8 +88,8 @@ func (n *node) takeBackBoot(ctx context.Context) {
 }
 
 // readOverride reads what the machine will boot next.
-func (n *node) readOverride(ctx context.Context) (override bmc.BootOverride, err error) {
-	err = n.readBMC(ctx, func(b BMC) error {
+func (bs *bmcSession) readOverride(ctx context.Context) (override bmc.BootOverride, err error) {
+	err = bs.read(ctx, func(b BMC) error {
 		override, err = b.BootOverride(ctx)
 		return err
 	})
@@ -94,16 +98,19 @@ func (n *node) readOverride(ctx context.Context) (override bmc.BootOverride, err
 
 // readOverrideEarly checks while the kernel starts that the boot has used up the override, so that the
 // machine config does not have to wait for the BMC. Anything else is left to leaveNetworkBoot.
-func (n *node) readOverrideEarly(ctx context.Context) {
-	seen := n.observed()
-	sendsConfig := n.goal.Installs() && n.currentToken() == ""
+func (nb *networkBoot) readOverrideEarly(ctx context.Context) {
+	n := nb.node
+
+	seen := n.trace.observed()
+	sendsConfig := n.goal.Installs() && n.trace.currentToken() == ""
 	if !sendsConfig || seen.overrideRead || stages[seen.stage].rank < stages[stageInitramfs].rank {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, bootReadTimeout)
 	defer cancel()
-	override, err := n.readOverride(ctx)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.seen.overrideRead, n.seen.overrideGone = true, err == nil && !override.Armed()
+	override, err := nb.bmc.readOverride(ctx)
+	n.trace.change(func(seen *requests) {
+		seen.overrideRead = true
+		seen.overrideGone = err == nil && !override.Armed()
+	})
 }

@@ -75,33 +75,33 @@ func (c *Controller) BootOver(ctx context.Context, inventoried inventory.Node) e
 	if err := c.MayBootOver(inventoried); err != nil {
 		return fmt.Errorf("boot %s from the network: %w", inventoried.Name, err)
 	}
-	if c.opts.Store == nil {
+	if c.env.opts.Store == nil {
 		return errors.New("boot a node from the network without a state store: after a crash, there would be no record of what was done")
 	}
 	args, err := inventoried.BootCommandLine()
 	if err != nil {
 		return err
 	}
-	facts := c.fleet.Reported(inventoried.ID())
-	known, err := machines.Load(c.opts.Store)
+	facts := c.env.fleet.Reported(inventoried.ID())
+	known, err := machines.Load(c.env.opts.Store)
 	if err != nil {
 		return err
 	}
-	n, err := c.newNode(&run{Run: store.Run{ID: lifecycle.NewRunID(time.Now())}, observer: c.observer(known)}, PlanNode{
+	n, err := c.env.newNode(&run{Run: store.Run{ID: lifecycle.NewRunID(time.Now())}, observer: c.env.observer(known)}, PlanNode{
 		Cluster: inventoried.Cluster, Node: inventoried.Name, KernelArgs: args, Until: UntilMaintenance, Facts: facts, node: inventoried,
 	}, known)
 	if err != nil {
 		return err
 	}
 	n.bootedOver = true
-	if err := c.register(n); err != nil {
+	if err := c.env.active.register(n); err != nil {
 		return err
 	}
-	defer c.unregister([]*node{n})
+	defer c.unregister(n)
 	if err := n.saveTransition(transition{State: Pending, Message: "booting Talos " + inventoried.TalosVersion + " from the network over its installation"}); err != nil {
 		return err
 	}
-	if err := n.live(ctx); err != nil {
+	if err := newPipeline(n, PlanNode{}, c.gate, c.proofs).drive(ctx); err != nil {
 		return err
 	}
 	switch record := n.snapshot(); {

@@ -19,30 +19,42 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
+// etcdBootstrap is a control plane's part in the start of a new cluster.
+type etcdBootstrap struct {
+	node *node
+
+	// isDone means that the etcd of its cluster runs, or was told to bootstrap. Before that, obstacle says why it has to wait.
+	isDone   bool
+	obstacle string
+	claim    *store.Claim // nil without the right to bootstrap
+}
+
 // bootstrap bootstraps the etcd of a new cluster if this node must begin, and if it is proven that
 // the cluster has no etcd member anywhere (I6). A second bootstrap would split the nodes into two
 // clusters.
-func (n *node) bootstrap(ctx context.Context) error {
-	n.bootstrapWaits = ""
-	if !n.config.ControlPlane() || n.bootstrapped || n.c.bootstrapper(n.Cluster) != n {
+func (eb *etcdBootstrap) bootstrap(ctx context.Context) error {
+	n := eb.node
+
+	eb.obstacle = ""
+	if !n.config.ControlPlane() || eb.isDone || n.env.active.bootstrapper(n.Cluster) != n {
 		return nil
 	}
-	if waits, err := n.claimBootstrap(ctx); err != nil || waits != "" {
-		n.bootstrapWaits = waits
+	if waits, err := eb.takeClaim(ctx); err != nil || waits != "" {
+		eb.obstacle = waits
 		return err
 	}
-	found, err := n.c.census(ctx, n.run.observer, n.Node)
+	found, err := n.env.census(ctx, n.run.observer, n.Node)
 	switch {
 	case err != nil:
 		return err
 	case found.member != "":
-		defer n.releaseBootstrap(ctx)
-		return n.noteEtcd() // the cluster exists, and this node joins it
+		defer eb.releaseClaim(ctx)
+		return eb.noteEtcd() // the cluster exists, and this node joins it
 	case found.doubt != "":
-		n.bootstrapWaits = found.doubt
+		eb.obstacle = found.doubt
 		return nil
 	}
-	if err := n.authorizeBootstrap(); err != nil {
+	if err := eb.authorize(); err != nil {
 		return err
 	}
 	if step(n.snapshot().Step) != stepBootstrapping {
@@ -57,27 +69,29 @@ func (n *node) bootstrap(ctx context.Context) error {
 	m.Etcd.Empty = observation.Yes
 	permit, refusals := preflight.Check(m, preflight.Bootstrap, preflight.Consent{})
 	if refusals != nil {
-		n.bootstrapWaits = refusals[0].Text
+		eb.obstacle = refusals[0].Text
 		return nil
 	}
-	if err := n.openSteps(); err != nil {
+	if err := eb.openSteps(); err != nil {
 		return err
 	}
 	err = permit.Bootstrap(ctx, n.admin)
 	switch {
 	case err == nil, errors.Is(err, talos.ErrAlreadyBootstrapped):
-		return n.noteEtcd() // the claim is kept until the node is Ready, because others see no etcd member before
+		return eb.noteEtcd() // the claim is kept until the node is Ready, because others see no etcd member before
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
 	// The node is asked again at the next poll. Talos refuses a second bootstrap of the same node.
-	n.bootstrapWaits = fmt.Sprintf("asking %s to bootstrap: %v", n.Name, err)
+	eb.obstacle = fmt.Sprintf("asking %s to bootstrap: %v", n.Name, err)
 	return nil
 }
 
-// authorizeBootstrap returns the failure that holds the node, unless the approved plan has this bootstrap (I18, I22).
-func (n *node) authorizeBootstrap() error {
-	cluster, err := n.c.registry().Identify(n.Cluster)
+// authorize returns the failure that holds the node, unless the approved plan has this bootstrap (I18, I22).
+func (eb *etcdBootstrap) authorize() error {
+	n := eb.node
+
+	cluster, err := n.env.registry().Identify(n.Cluster)
 	if err != nil || n.run.approval().Etcd.Allows(cluster.EtcdSince) {
 		return stateFailure(cluster, err)
 	}
@@ -87,11 +101,13 @@ func (n *node) authorizeBootstrap() error {
 }
 
 // noteEtcd ends the node's attempts to bootstrap, and lets the steps begin.
-func (n *node) noteEtcd() error {
-	if err := stateFailure(n.c.registry().NoteEtcd(n.Cluster)); err != nil {
+func (eb *etcdBootstrap) noteEtcd() error {
+	n := eb.node
+
+	if err := stateFailure(n.env.registry().NoteEtcd(n.Cluster)); err != nil {
 		return err
 	}
-	n.bootstrapped = true
+	eb.isDone = true
 	n.run.steps.etcdExists()
 	return nil
 }
@@ -100,13 +116,15 @@ func (n *node) noteEtcd() error {
 // controllers may work on the same cluster. No node can have this name.
 const bootstrapRight = "(etcd bootstrap)"
 
-// claimBootstrap takes the right to bootstrap the cluster, before its control planes are asked. If
+// takeClaim takes the right to bootstrap the cluster, before its control planes are asked. If
 // another controller has the right, waits says so.
-func (n *node) claimBootstrap(ctx context.Context) (waits string, err error) {
-	if n.bootstrapClaim != nil {
+func (eb *etcdBootstrap) takeClaim(ctx context.Context) (waits string, err error) {
+	n := eb.node
+
+	if eb.claim != nil {
 		return "", nil
 	}
-	claim, err := n.c.opts.Store.Claim(ctx, []string{n.Cluster + "/" + bootstrapRight}, "bootstrap etcd on "+n.Name)
+	claim, err := n.env.opts.Store.Claim(ctx, []string{n.Cluster + "/" + bootstrapRight}, "bootstrap etcd on "+n.Name)
 	switch {
 	case errors.Is(err, store.ErrClaimed):
 		return fmt.Sprintf("another controller may be bootstrapping the cluster: %v", err), nil
@@ -115,30 +133,30 @@ func (n *node) claimBootstrap(ctx context.Context) (waits string, err error) {
 	case err != nil:
 		return "", &lifecycle.StoreError{Err: err}
 	}
-	n.bootstrapClaim = claim
+	eb.claim = claim
 	return "", nil
 }
 
-// releaseBootstrap gives the right to bootstrap back, if the node has it.
-func (n *node) releaseBootstrap(ctx context.Context) {
-	if n.bootstrapClaim == nil {
+// releaseClaim gives the right to bootstrap back, if the node has it.
+func (eb *etcdBootstrap) releaseClaim(ctx context.Context) {
+	if eb.claim == nil {
 		return
 	}
 	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), claimTimeout)
 	defer cancel()
-	if err := n.bootstrapClaim.Release(bounded); err != nil {
-		n.c.opts.Log.Warn("the cluster bootstrap lock could not be released; it will expire", "node", n.ID(), "error", err)
+	if err := eb.claim.Release(bounded); err != nil {
+		eb.node.env.opts.Log.Warn("the cluster bootstrap lock could not be released; it will expire", "node", eb.node.ID(), "error", err)
 	}
-	n.bootstrapClaim = nil
+	eb.claim = nil
 }
 
 // bootstrapper returns the only node of a run that may bootstrap the cluster. This is the node that
 // has begun to, or else the first control plane that was not given up.
-func (c *Controller) bootstrapper(cluster string) *node {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (an *activeNodes) bootstrapper(cluster string) *node {
+	an.mu.Lock()
+	defer an.mu.Unlock()
 	var first *node
-	for _, n := range c.nodes {
+	for _, n := range an.nodes {
 		record := n.snapshot()
 		if n.Cluster != cluster || !n.config.ControlPlane() || State(record.State).GivenUp() {
 			continue
@@ -163,13 +181,13 @@ type etcdCensus struct {
 
 // census asks every control plane of the inventory, also those that are not part of the run. A
 // silent one may have the cluster's data.
-func (c *Controller) census(ctx context.Context, observer *observation.Observer, first inventory.Node) (etcdCensus, error) {
-	if err := restore.Refuse(c.registry(), first.Cluster); err != nil { // all control planes are empty in the middle of one
+func (env *environment) census(ctx context.Context, observer *observation.Observer, first inventory.Node) (etcdCensus, error) {
+	if err := restore.Refuse(env.registry(), first.Cluster); err != nil { // all control planes are empty in the middle of one
 		return etcdCensus{doubt: err.Error()}, nil //nolint:nilerr // the node waits for its end
 	}
 	var found etcdCensus
-	for _, n := range c.current().of(first.Cluster) {
-		config, has, err := c.configOf(n)
+	for _, n := range env.current().of(first.Cluster) {
+		config, has, err := env.configOf(n)
 		if len(machineconfig.Lacking(n, config)) > 0 && outsideEtcd(ctx, observer, n) {
 			continue
 		}
@@ -180,7 +198,7 @@ func (c *Controller) census(ctx context.Context, observer *observation.Observer,
 		if !has || !config.ControlPlane() {
 			continue
 		}
-		member, doubt := c.askEtcd(ctx, observer, n)
+		member, doubt := env.askEtcd(ctx, observer, n)
 		if err := ctx.Err(); err != nil {
 			return etcdCensus{}, err
 		}
@@ -204,11 +222,11 @@ func (c *Controller) census(ctx context.Context, observer *observation.Observer,
 }
 
 // askEtcd reports whether etcd runs on a control plane. If this is not known, doubt says why.
-func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer, inventoried inventory.Node) (member bool, doubt string) {
+func (env *environment) askEtcd(ctx context.Context, observer *observation.Observer, inventoried inventory.Node) (member bool, doubt string) {
 	name, fresh := inventoried.Name, false
 	// A restore has given up the data of a stale machine, which is kept off. It only counts if it responds.
 	stale := observer.Known.Find(inventoried, identity.Facts{}).Stale != nil
-	if n := c.lookup(inventoried.ID()); n != nil {
+	if n := env.active.lookup(inventoried.ID()); n != nil {
 		record := n.snapshot()
 		state := State(record.State)
 		switch {
@@ -225,10 +243,10 @@ func (c *Controller) askEtcd(ctx context.Context, observer *observation.Observer
 		}
 		fresh, stale = record.SeenInMaintenance, stale && !record.SeenInMaintenance // this run has wiped it, and it may have a new etcd
 	}
-	for _, host := range c.hostsOf(ctx, observer, inventoried) {
-		running := c.adminOf(inventoried).Inspect(ctx, host)
+	for _, host := range env.hostsOf(ctx, observer, inventoried) {
+		running := env.adminOf(inventoried).Inspect(ctx, host)
 		if running.Reached {
-			return askReachedEtcd(ctx, c.adminOf(inventoried), inventoried, host, running, fresh)
+			return askReachedEtcd(ctx, env.adminOf(inventoried), inventoried, host, running, fresh)
 		}
 	}
 	if stale {

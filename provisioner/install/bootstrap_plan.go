@@ -22,22 +22,22 @@ type PlanEtcd struct {
 }
 
 // judgeEtcd adds the bootstrap of etcd to a plan whose nodes are judged, or holds the nodes that would need it (I22).
-func (c *Controller) judgeEtcd(ctx context.Context, plan *Plan, observer *observation.Observer) error {
-	possible, certain := c.foreseeBootstrap(ctx, observer, *plan)
+func (pl *planner) judgeEtcd(ctx context.Context, plan *Plan, observer *observation.Observer) error {
+	possible, certain := pl.foreseeBootstrap(ctx, observer, *plan)
 	if plan.steps.afterEtcd = possible; !possible {
 		return nil
 	}
-	if err := restore.Refuse(c.registry(), plan.Cluster); errors.Is(err, restore.ErrUnfinished) {
+	if err := restore.Refuse(pl.env.registry(), plan.Cluster); errors.Is(err, restore.ErrUnfinished) {
 		plan.holdForEtcd(held(CauseBootstrap, "its cluster has no etcd, and %w", restore.ErrUnfinished), "continue it with "+advice.Restore.Of(plan.Cluster).Inline())
 		return nil
 	} else if err != nil {
 		return err
 	}
-	accepted, err := c.acceptsEmptyEtcd(*plan)
+	accepted, err := pl.acceptsEmptyEtcd(*plan)
 	if err != nil {
 		return err
 	}
-	switch evidence, unread := c.findEarlierEtcd(ctx, *plan); {
+	switch evidence, unread := pl.findEarlierEtcd(ctx, *plan); {
 	case evidence == "" && unread == nil:
 		plan.Etcd = &PlanEtcd{Reason: "no earlier etcd of " + plan.Cluster + " is known"}
 	case evidence == "" && !plan.request.Automatic: // the storage may be one that the new cluster will run
@@ -56,7 +56,7 @@ func (c *Controller) judgeEtcd(ctx context.Context, plan *Plan, observer *observ
 
 // foreseeBootstrap reports whether the run brings up a control plane, and none that stays is a member of etcd. certain means
 // that all of them have said so.
-func (c *Controller) foreseeBootstrap(ctx context.Context, observer *observation.Observer, plan Plan) (possible, certain bool) {
+func (pl *planner) foreseeBootstrap(ctx context.Context, observer *observation.Observer, plan Plan) (possible, certain bool) {
 	begins := func(p PlanNode) bool { return p.seeksReady() && p.Action != ActionDone && p.config.ControlPlane() }
 	if !slices.ContainsFunc(plan.Nodes, begins) {
 		return false, false
@@ -66,14 +66,14 @@ func (c *Controller) foreseeBootstrap(ctx context.Context, observer *observation
 		empty[p.Node] = p.startsEmpty()
 	}
 	certain = true
-	for _, n := range c.current().of(plan.Cluster) {
+	for _, n := range pl.env.current().of(plan.Cluster) {
 		if empty[n.Name] {
 			continue
 		}
-		if config, has, err := c.configOf(n); err != nil || !has || !config.ControlPlane() {
+		if config, has, err := pl.env.configOf(n); err != nil || !has || !config.ControlPlane() {
 			continue
 		}
-		member, doubt := c.askEtcd(ctx, observer, n)
+		member, doubt := pl.env.askEtcd(ctx, observer, n)
 		if member {
 			return false, false
 		}
@@ -98,14 +98,14 @@ func (p PlanNode) showsEtcd() bool {
 func showsEtcd(r talos.Running) bool { return r.Kubernetes.Registered || r.Etcd.State == "Running" }
 
 // findEarlierEtcd says what shows that the cluster has had an etcd, or returns "". The error is that of the backup storage.
-func (c *Controller) findEarlierEtcd(ctx context.Context, plan Plan) (evidence string, err error) {
+func (pl *planner) findEarlierEtcd(ctx context.Context, plan Plan) (evidence string, err error) {
 	if !plan.cluster.EtcdSince.IsZero() {
 		return plan.Cluster + " has had an etcd", nil
 	}
 	if i := slices.IndexFunc(plan.Nodes, PlanNode.showsEtcd); i >= 0 {
 		return fmt.Sprintf("%s has had an etcd, as %s shows", plan.Cluster, plan.Nodes[i].Node), nil
 	}
-	newest := c.current().NewestSnapshot
+	newest := pl.env.current().NewestSnapshot
 	if newest == nil {
 		return "", nil
 	}
@@ -118,17 +118,17 @@ func (c *Controller) findEarlierEtcd(ctx context.Context, plan Plan) (evidence s
 
 // acceptsEmptyEtcd reports whether an operator has given up the data of the cluster's latest etcd: with this request, or for the
 // interrupted run that it continues (I8, I15).
-func (c *Controller) acceptsEmptyEtcd(plan Plan) (bool, error) {
+func (pl *planner) acceptsEmptyEtcd(plan Plan) (bool, error) {
 	request := plan.request
 	switch {
 	case request.Automatic:
 		return false, nil
 	case request.AcceptDataLoss && !request.Continued:
 		return true, nil
-	case c.opts.Store == nil:
+	case pl.env.opts.Store == nil:
 		return false, nil
 	}
-	run, unfinished, err := c.opts.Store.UnfinishedRun(plan.Cluster, c.opts.Site)
+	run, unfinished, err := pl.env.opts.Store.UnfinishedRun(plan.Cluster, pl.env.opts.Site)
 	if err != nil || !unfinished || run.Stopped || run.Approved == nil {
 		return false, err
 	}
@@ -169,9 +169,9 @@ func (c *Controller) recordCluster(plan *Plan) (err error) {
 	replaces := plan.Etcd != nil && plan.Etcd.DataLoss && plan.cluster.EtcdSince.IsZero()
 	switch {
 	case replaces, plan.Etcd == nil && slices.ContainsFunc(plan.Nodes, PlanNode.showsEtcd):
-		plan.cluster, err = c.registry().NoteEtcd(plan.Cluster)
+		plan.cluster, err = c.env.registry().NoteEtcd(plan.Cluster)
 	case slices.ContainsFunc(plan.Nodes, PlanNode.installsControlPlane): // without a config, the ID could not be derived
-		_, err = c.registry().Update(plan.Cluster, func(*record.Cluster) {})
+		_, err = c.env.registry().Update(plan.Cluster, func(*record.Cluster) {})
 	}
 	return err
 }

@@ -21,23 +21,23 @@ func TestI6AClusterIsBootstrappedByOneControllerAlone(t *testing.T) {
 	}
 	_, first, _ := inLife(t, s, Installed, stepNone)
 	other, second, _ := inLife(t, s, Installed, stepNone)
-	other.opts.Store = first.c.opts.Store
+	other.env.opts.Store = first.env.opts.Store
 
-	if err := first.bootstrap(t.Context()); err != nil {
+	if err := first.join.etcd.bootstrap(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for range 3 { // at each poll, while the etcd of the first does not run yet
-		if err := second.bootstrap(t.Context()); err != nil || !strings.Contains(second.bootstrapWaits, "another controller") || second.bootstrapped {
-			t.Errorf("the second controller: %v, waits for %q", err, second.bootstrapWaits)
+		if err := second.join.etcd.bootstrap(t.Context()); err != nil || !strings.Contains(second.join.etcd.obstacle, "another controller") || second.join.etcd.isDone {
+			t.Errorf("the second controller: %v, waits for %q", err, second.join.etcd.obstacle)
 		}
 	}
 	if diff := cmp.Diff([]string{"10.0.0.1"}, s.bootstraps); diff != "" {
 		t.Errorf("bootstraps (-want +got):\n%s", diff)
 	}
 	s.running["10.0.0.1"], s.members["10.0.0.1"] = etcdOf(board1, false), true
-	first.releaseBootstrap(t.Context())
-	if err := second.bootstrap(t.Context()); err != nil || !second.bootstrapped || second.bootstrapClaim != nil {
-		t.Errorf("when there is a member: %v, knows of it: %t, keeps the right: %t", err, second.bootstrapped, second.bootstrapClaim != nil)
+	first.join.etcd.releaseClaim(t.Context())
+	if err := second.join.etcd.bootstrap(t.Context()); err != nil || !second.join.etcd.isDone || second.join.etcd.claim != nil {
+		t.Errorf("when there is a member: %v, knows of it: %t, keeps the right: %t", err, second.join.etcd.isDone, second.join.etcd.claim != nil)
 	}
 	if len(s.bootstraps) != 1 {
 		t.Errorf("bootstraps %v, want one", s.bootstraps)
@@ -62,18 +62,18 @@ func TestTheRightToBootstrapIsGivenBackWithTheNode(t *testing.T) {
 			s := &site{running: map[string]talos.Running{"10.0.0.1": etcdOf(board1, true), "10.0.0.2": etcdOf(board2, true)}}
 			c, n, other := inLife(t, s, Installed, stepNone)
 			other.record.State = string(Failed)
-			if err := n.bootstrap(t.Context()); err != nil {
+			if err := n.join.etcd.bootstrap(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if holders, err := c.opts.Store.Holders(); err != nil || len(holders) != 1 || len(s.bootstraps) != 1 {
+			if holders, err := c.env.opts.Store.Holders(); err != nil || len(holders) != 1 || len(s.bootstraps) != 1 {
 				t.Fatalf("holders %v, %v, bootstraps %v; want one of each", holders, err, s.bootstraps)
 			}
 			s.running["10.0.0.1"] = tt.shows
-			c.opts.Budgets.ReadyTimeout = 1
-			if err := n.live(t.Context()); err != nil || n.State() != tt.state {
+			c.env.opts.Budgets.ReadyTimeout = 1
+			if err := n.drive(t.Context()); err != nil || n.State() != tt.state {
 				t.Fatalf("%s, %v; want %s", n.State(), err, tt.state)
 			}
-			if holders, err := c.opts.Store.Holders(); err != nil || len(holders) != 0 {
+			if holders, err := c.env.opts.Store.Holders(); err != nil || len(holders) != 0 {
 				t.Errorf("afterwards %v have it, %v", holders, err)
 			}
 		})
@@ -85,14 +85,14 @@ func TestI6AClusterIsNotBootstrappedWhileItsRestoreIsUnfinished(t *testing.T) {
 	s := &site{running: map[string]talos.Running{"10.0.0.1": etcdOf(board1, true), "10.0.0.2": etcdOf(board2, true)}}
 	c, n, other := inLife(t, s, Installed, stepNone)
 	other.record.State, other.record.SeenInMaintenance = string(Installed), true
-	if err := (restore.Record{Run: "r"}).Save(c.registry(), n.Cluster); err != nil {
+	if err := (restore.Record{Run: "r"}).Save(c.env.registry(), n.Cluster); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.bootstrap(t.Context()); err != nil || len(s.bootstraps) != 0 {
+	if err := n.join.etcd.bootstrap(t.Context()); err != nil || len(s.bootstraps) != 0 {
 		t.Fatalf("bootstraps %v (%v), although the empty control planes wait for a snapshot", s.bootstraps, err)
 	}
 	// The approval of the run is older than the restore (I22).
-	if err := errors.Join(restore.End(c.registry(), n.Cluster), n.bootstrap(t.Context())); causeOf(err) != CauseBootstrap || len(s.bootstraps) != 0 {
+	if err := errors.Join(restore.End(c.env.registry(), n.Cluster), n.join.etcd.bootstrap(t.Context())); causeOf(err) != CauseBootstrap || len(s.bootstraps) != 0 {
 		t.Errorf("bootstraps %v (%v) after the restore was abandoned", s.bootstraps, err)
 	}
 }

@@ -1,18 +1,51 @@
 package install
 
 import (
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+
 	"github.com/talos-provision/provision/inventory/identity"
 )
+
+// minCycleSlots keeps the default power window full while a power cycle takes up to 160 seconds.
+const minCycleSlots = 128
+
+// powerGate limits how many machines of all runs are switched at a time (I10).
+type powerGate struct {
+	env *environment
+
+	// powerCycles limits how many nodes begin a power cycle in one window of time. powerOns limits how many of them are
+	// then powered on.
+	powerCycles, powerOns *PowerWindow
+	// cycleSlots limits how many nodes wait for powerCycles or are in their power cycle.
+	cycleSlots *semaphore.Weighted
+
+	// counting guards earlierCounted, which means that countEarlier has counted the power-ons of earlier processes.
+	counting       sync.Mutex
+	earlierCounted bool
+}
+
+func newPowerGate(env *environment) *powerGate {
+	limits := env.power()
+
+	return &powerGate{
+		env:         env,
+		powerCycles: NewPowerWindow(limits),
+		powerOns:    NewPowerWindow(limits.steady()),
+		cycleSlots:  semaphore.NewWeighted(int64(max(minCycleSlots, 4*limits.Parallel))),
+	}
+}
 
 // powerGroups returns the groups that share a circuit breaker with the node: its chassis and its
 // rack.
 func (n *node) powerGroups() []PowerGroup {
-	return n.c.groupsOf(n.Labels, n.snapshot().Facts)
+	return n.env.groupsOf(n.Labels, n.snapshot().Facts)
 }
 
 // groupsOf returns the groups of a machine with these labels and facts.
-func (c *Controller) groupsOf(labels map[string]string, facts identity.Facts) []PowerGroup {
-	power := c.power()
+func (env *environment) groupsOf(labels map[string]string, facts identity.Facts) []PowerGroup {
+	power := env.power()
 	var groups []PowerGroup
 	// The boards of a chassis report the same system serial. If a machine is alone in its chassis,
 	// the group has one member.
@@ -27,29 +60,28 @@ func (c *Controller) groupsOf(labels map[string]string, facts identity.Facts) []
 
 // countEarlier counts the recent power-ons of earlier processes, once. Otherwise a restart could
 // let a second burst follow the first (I10).
-func (c *Controller) countEarlier() error {
-	c.counting.Lock() // a run that begins at the same time must wait for the count
-	defer c.counting.Unlock()
-	if c.earlierCounted || c.power().Window <= 0 {
-		c.earlierCounted = true
+func (pg *powerGate) countEarlier() error {
+	pg.counting.Lock() // a run that begins at the same time must wait for the count
+	defer pg.counting.Unlock()
+	if pg.earlierCounted || pg.env.power().Window <= 0 {
+		pg.earlierCounted = true
 		return nil
 	}
-	c.mu.Lock()
-	labels := make(map[string]map[string]string, len(c.inventory.Nodes))
-	for _, n := range c.inventory.Nodes {
+	nodes := pg.env.current().Nodes
+	labels := make(map[string]map[string]string, len(nodes))
+	for _, n := range nodes {
 		labels[n.BMC.Key()] = n.Labels // by BMC, because the name of a machine can have changed
 	}
-	c.mu.Unlock()
-	machines, err := c.opts.Store.Machines()
+	machines, err := pg.env.opts.Store.Machines()
 	if err != nil {
 		return err
 	}
-	c.earlierCounted = true
+	pg.earlierCounted = true
 	for _, m := range machines {
 		if !m.LastPowerOn.IsZero() {
-			groups := c.groupsOf(labels[m.BMC], m.Facts)
-			c.powerCycles.Note(m.LastPowerOn, groups...)
-			c.powerOns.Note(m.LastPowerOn, groups...)
+			groups := pg.env.groupsOf(labels[m.BMC], m.Facts)
+			pg.powerCycles.Note(m.LastPowerOn, groups...)
+			pg.powerOns.Note(m.LastPowerOn, groups...)
 		}
 	}
 	return nil

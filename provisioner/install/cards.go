@@ -25,7 +25,7 @@ const cardsHint = "fix interface or bond.members in the inventory, or the links 
 // that card.
 func (n *node) argsFor(r httpboot.Request) (string, error) {
 	if len(r.Facts.MACs) > 0 && !r.Head && !r.Firmware { // the MAC in a firmware's URL may be one that we chose
-		n.noteBootMAC(r.Facts.MACs[0])
+		n.trace.noteBootMAC(r.Facts.MACs[0])
 	}
 	if w, _ := n.Network(); !w.NeedsBootCard() {
 		return n.args, nil
@@ -37,18 +37,9 @@ func (n *node) argsFor(r httpboot.Request) (string, error) {
 	return booted.BootCommandLine()
 }
 
-// noteBootMAC notes the card that booted. The next update stores it.
-func (n *node) noteBootMAC(mac string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.newBootMAC = identity.NormalizeMAC(mac)
-}
-
 // bootMAC returns the MAC of the card that booted last, in any run, or "".
 func (n *node) bootMAC() string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return cmp.Or(n.newBootMAC, n.record.BootMAC)
+	return cmp.Or(n.trace.findBootMAC(), n.snapshot().BootMAC)
 }
 
 // configToSend returns the machine config for the card that booted.
@@ -61,18 +52,18 @@ func (n *node) configToSend() (machineconfig.Config, error) {
 }
 
 // checkArgs returns a failure if a script cannot carry the command line with what a run adds to it.
-func (c *Controller) checkArgs(p PlanNode) *Failure {
+func (pl *planner) checkArgs(p PlanNode) *Failure {
 	// Every MAC and every token takes the same room.
 	args, err := p.node.BootedFrom("02:00:00:00:00:01").BootCommandLine()
 	var added string
 	switch {
-	case c.fetchesConfig(p.node, p.Until): // it is longer than wipeArg, and no boot has both
-		added = httpboot.ConfigArg + httpboot.ConfigURL(c.opts.BootURL, rand.Text())
+	case pl.env.fetchesConfig(p.node, p.Until): // it is longer than wipeArg, and no boot has both
+		added = httpboot.ConfigArg + httpboot.ConfigURL(pl.env.opts.BootURL, rand.Text())
 	case p.Reinstall:
 		added = wipeArg
 	}
 	if err == nil {
-		_, err = commandline.InScript(installArgs(args, c.opts.Kexec) + " " + added)
+		_, err = commandline.InScript(installArgs(args, pl.env.opts.Kexec) + " " + added)
 	}
 	if err != nil {
 		return failed(CauseArguments, "%w", err)
@@ -82,27 +73,29 @@ func (c *Controller) checkArgs(p PlanNode) *Failure {
 
 // checkCards compares the machine config with the links of the node in maintenance. It returns the
 // config for the card that booted.
-func (n *node) checkCards(ctx context.Context, host string) (config machineconfig.Config, warnings []string, err error) {
-	if n.c.maintenance.links == nil {
+func (cf *configuration) checkCards(ctx context.Context, host string) (config machineconfig.Config, warnings []string, err error) {
+	n := cf.node
+
+	if n.env.maintenance.links == nil {
 		config, err = n.configToSend()
 		return config, nil, err
 	}
-	links, err := n.c.maintenance.links.Links(ctx, host)
+	links, err := n.env.maintenance.links.Links(ctx, host)
 	if err != nil {
 		return config, nil, failed(CauseTalos, "read the links of the machine at %s: %w", host, err)
 	}
 	seen := seenNICs{host, n.bootMAC(), links}
-	fit, err := n.c.fitConfig(ctx, n.Node, n.config, seen)
+	fit, err := n.env.fitConfig(ctx, n.Node, n.config, seen)
 	if _, lacksEndpoint := errors.AsType[*nics.EndpointError](err); lacksEndpoint {
-		if err := n.awaitControlPlaneBoots(ctx); err != nil {
+		if err := cf.awaitControlPlaneBoots(ctx); err != nil {
 			return config, nil, err
 		}
-		fit, err = n.c.fitConfig(ctx, n.Node, n.config, seen)
+		fit, err = n.env.fitConfig(ctx, n.Node, n.config, seen)
 	}
 	if err != nil {
 		return config, nil, &Failure{Cause: CauseMachineConfig, Err: fmt.Errorf("%s: %w", n.diskNote(), err), Hint: cardsHint}
 	}
-	n.noteBootMAC(fit.bootMAC)
+	n.trace.noteBootMAC(fit.bootMAC)
 	n.amend(func(r *store.Node) { r.Warnings = fit.warnings })
 	return fit.config, fit.warnings, nil
 }
@@ -131,10 +124,10 @@ func (s seenNICs) fit(n inventory.Node, config machineconfig.Config) (fit fitted
 }
 
 // fitConfig returns an error if the node or its cluster's endpoint would be unreachable. A plan and its run both decide by it.
-func (c *Controller) fitConfig(ctx context.Context, n inventory.Node, config machineconfig.Config, seen seenNICs) (fittedConfig, error) {
+func (env *environment) fitConfig(ctx context.Context, n inventory.Node, config machineconfig.Config, seen seenNICs) (fittedConfig, error) {
 	fit, err := seen.fit(n, config)
 	lack, lacksEndpoint := errors.AsType[*nics.EndpointError](err)
-	if !lacksEndpoint || !c.hasOtherEndpointHolder(ctx, n) {
+	if !lacksEndpoint || !env.hasOtherEndpointHolder(ctx, n) {
 		return fit, err
 	}
 	fit.warnings = append(fit.warnings, lack.Error()+": the endpoint depends on the other control planes")

@@ -14,18 +14,18 @@ import (
 )
 
 // judgeNICs compares the config that a node is to get with what is known about the NICs of its machine (I12).
-func (c *Controller) judgeNICs(ctx context.Context, p PlanNode, m *observation.Machine) PlanNode {
+func (pl *planner) judgeNICs(ctx context.Context, p PlanNode, m *observation.Machine) PlanNode {
 	if !p.getsConfig() || !p.Until.Installs() {
 		return p
 	}
-	links, err := c.readLinks(ctx, m)
+	links, err := pl.readLinks(ctx, m)
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("its NICs cannot be checked in advance: %v", err))
 	}
 	if len(links) == 0 {
 		return p.judgeUnseenNICs(m)
 	}
-	fit, err := c.fitConfig(ctx, p.node, p.config, seenNICs{m.Host, m.Record.BootMAC, links})
+	fit, err := pl.env.fitConfig(ctx, p.node, p.config, seenNICs{m.Host, m.Record.BootMAC, links})
 	if err != nil {
 		return p.refuseNICs(err, cardsHint)
 	}
@@ -50,17 +50,17 @@ func bootedWithoutBond(n inventory.Node, cmdline string) bool {
 }
 
 // readLinks returns none for a machine whose Talos does not answer.
-func (c *Controller) readLinks(ctx context.Context, m *observation.Machine) ([]talos.Link, error) {
+func (pl *planner) readLinks(ctx context.Context, m *observation.Machine) ([]talos.Link, error) {
 	cabled := slices.DeleteFunc(slices.Clone(m.Probe.Links), func(l talos.Link) bool { return !l.Physical || !l.Carrier })
 	switch {
 	case m.System == observation.Configured:
-		return c.adminOf(m.Node).Links(ctx, m.Host)
+		return pl.env.adminOf(m.Node).Links(ctx, m.Host)
 	case m.System != observation.Maintenance:
 		return nil, nil
-	case len(cabled) == 1 || c.maintenance.links == nil: // a probe lacks the addresses, which only matter between several NICs
+	case len(cabled) == 1 || pl.env.maintenance.links == nil: // a probe lacks the addresses, which only matter between several NICs
 		return m.Probe.Links, nil
 	}
-	return c.maintenance.links.Links(ctx, m.Host)
+	return pl.env.maintenance.links.Links(ctx, m.Host)
 }
 
 func (p PlanNode) refuseNICs(err error, hint string) PlanNode {

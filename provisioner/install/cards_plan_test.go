@@ -35,7 +35,7 @@ func TestI12AnUnreachableMachineIsNotWipedForTheNICOfItsFormerBoard(t *testing.T
 		m.Record = store.Node{BootMAC: secondCard, Hardware: &store.Hardware{Cards: []store.Card{
 			{Name: "eno1", MAC: macOf(1)}, {Name: "eno2", MAC: secondCard, Carrier: true},
 		}}}
-		p := c.judgeConfig(t.Context(), PlanNode{Action: ActionInstall, Until: UntilReady, Reinstall: true, node: m.Node, config: n.config}, m)
+		p := c.planner.judgeConfig(t.Context(), PlanNode{Action: ActionInstall, Until: UntilReady, Reinstall: true, node: m.Node, config: n.config}, m)
 		if p.Action != tt.want || len(p.Warnings) != tt.warnings {
 			t.Errorf("%s: %s, want %s: %s %q", name, p.Action, tt.want, p.Reason, p.Warnings)
 		}

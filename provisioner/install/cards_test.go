@@ -46,7 +46,7 @@ func (s *cabled) Apply(ctx context.Context, host string, config []byte, dryRun b
 }
 
 // withCards returns node-1 in a run, with a generated node patch that puts its address on card.
-func withCards(t *testing.T, state State, card string) (*cabled, *Controller, *node) {
+func withCards(t *testing.T, state State, card string) (*cabled, *Controller, *pipeline) {
 	t.Helper()
 	s := &cabled{site: &site{answers: map[string]talos.Observation{}}}
 	c, n, _ := inLife(t, s.site, state, stepNone)
@@ -61,12 +61,12 @@ func withCards(t *testing.T, state State, card string) (*cabled, *Controller, *n
 	}
 	n.Install, n.Interface, n.MACs = true, card, []string{board1.MACs[0], secondCard}
 	n.MachineConfig, n.ConfigPatches = "base.yaml", []string{"patch.tmpl"}
-	c.opts.Prober, c.inventory.Configs, c.inventory.Nodes[0] = s, machineconfig.Source{Inventory: dir}, n.Node
-	c.maintenance = adaptProber(s)
-	c.inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
-	c.refreshFleet()
+	c.env.opts.Prober, c.env.inventory.Configs, c.env.inventory.Nodes[0] = s, machineconfig.Source{Inventory: dir}, n.Node
+	c.env.maintenance = adaptProber(s)
+	c.env.inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
+	c.env.refreshFleet()
 	var err error
-	if n.config, _, err = c.configOf(n.Node); err != nil {
+	if n.config, _, err = c.env.configOf(n.Node); err != nil {
 		t.Fatal(err)
 	}
 	return s, c, n
@@ -88,7 +88,7 @@ func planNext(t *testing.T, c *Controller, n *node, reinstall bool) Plan {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	clear(c.nodes)
+	clear(c.env.active.nodes)
 	plan, err := c.Plan(t.Context(), Request{Cluster: "a", Selected: []inventory.Node{n.Node}, Until: UntilConfigured, Reinstall: map[string]bool{n.ID(): reinstall}})
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +105,7 @@ func TestANodeInMaintenanceGetsItsConfigWhereItIsForTheCardThatBooted(t *testing
 			t.Errorf("it boots with %q", args)
 		}
 		s.answers[leasedHost] = maintenanceOf(board1)
-		plan := planNext(t, c, n, false)
+		plan := planNext(t, c, n.node, false)
 		if p := plan.Nodes[0]; p.Action != ActionConfigure {
 			t.Fatalf("%s: %s", p.Action, p.Reason)
 		}
@@ -121,7 +121,7 @@ func TestWhatAnswersAtAFormerAddressDecidesThePlan(t *testing.T) {
 	for want, there := range map[Action]talos.Observation{ActionInstall: maintenanceOf(board2), ActionHold: {State: talos.Configured}} {
 		s, c, n := withCards(t, Booting, "")
 		s.answers[leasedHost] = there
-		if p := planNext(t, c, n, false).Nodes[0]; p.Action != want {
+		if p := planNext(t, c, n.node, false).Nodes[0]; p.Action != want {
 			t.Errorf("%s, want %s: %s", p.Action, want, p.Reason)
 		}
 	}
@@ -142,10 +142,10 @@ func TestALostConfigIsSentAgainToTheFormerAddressAndTheNodeAwaitedAtItsIP(t *tes
 			t.Fatal(err)
 		}
 	}
-	enter(n.lookInstalled(t.Context()))
-	enter(configure(t.Context(), n))
+	enter(n.diskBoot.lookInstalled(t.Context()))
+	enter(n.configuration.configure(t.Context()))
 	s.running = map[string]talos.Running{n.IP: etcdOf(board1, true)}
-	enter(n.lookInstalled(t.Context()))
+	enter(n.diskBoot.lookInstalled(t.Context()))
 	if r := n.snapshot(); n.State() != Installed || r.Address != n.IP || !slices.Equal(s.sentTo, []string{leasedHost}) || !strings.Contains(s.sent, secondCard) {
 		t.Errorf("it is %s at %s; %v got\n%s", r.State, r.Address, s.sentTo, s.sent)
 	}
@@ -154,7 +154,7 @@ func TestALostConfigIsSentAgainToTheFormerAddressAndTheNodeAwaitedAtItsIP(t *tes
 func TestAConfigByURLIsForTheCardThatBooted(t *testing.T) {
 	t.Parallel()
 	_, c, n := withCards(t, Booting, "")
-	c.opts.Delivery = DeliverByURL
+	c.env.opts.Delivery = DeliverByURL
 	n.renewToken()
 	if got, _ := c.HandOut(bootSecondCard(t, c).ConfigToken, home); !strings.Contains(string(got.Data), secondCard) {
 		t.Errorf("it got\n%s", got.Data)
@@ -165,11 +165,11 @@ func TestI12AConfigForAMissingCardIsNotSentAndNothingIsWipedForIt(t *testing.T) 
 	t.Parallel()
 	s, c, n := withCards(t, Maintenance, "enp9s0")
 	s.answers[n.IP] = maintenanceOf(board1)
-	if _, err := configure(t.Context(), n); causeOf(err) != CauseMachineConfig || s.dryRuns+s.applies > 0 {
+	if _, err := n.configuration.configure(t.Context()); causeOf(err) != CauseMachineConfig || s.dryRuns+s.applies > 0 {
 		t.Errorf("%v, after %d dry runs", err, s.dryRuns)
 	}
 	s.answers[n.IP], s.running = talos.Observation{State: talos.Configured}, map[string]talos.Running{n.IP: etcdOf(board1, false)}
-	if p := planNext(t, c, n, true).Nodes[0]; p.Action != ActionHold || !strings.Contains(p.Reason, "enp9s0") || !strings.Contains(p.Reason, "eno2") {
+	if p := planNext(t, c, n.node, true).Nodes[0]; p.Action != ActionHold || !strings.Contains(p.Reason, "enp9s0") || !strings.Contains(p.Reason, "eno2") {
 		t.Errorf("%s: %s", p.Action, p.Reason)
 	}
 }
@@ -196,8 +196,8 @@ func TestASignedImageIsConfirmedAtTheLeaseOfAnotherCard(t *testing.T) {
 	t.Parallel()
 	s, _, n := withCards(t, Booting, "")
 	n.SecureBoot, s.answers[leasedHost] = true, maintenanceOf(board1)
-	n.noteStage(stageImage, netip.MustParseAddr(leasedHost))
-	if next, err := n.probe(t.Context()); next.State != Maintenance || n.snapshot().Address != leasedHost {
+	n.trace.noteStage(stageImage, netip.MustParseAddr(leasedHost))
+	if next, err := n.networkBoot.probe(t.Context()); next.State != Maintenance || n.snapshot().Address != leasedHost {
 		t.Errorf("%+v, %v", next, err)
 	}
 }

@@ -9,10 +9,10 @@ import (
 )
 
 // registry returns the cluster records for the present inventory.
-func (c *Controller) registry() clusters.Registry {
-	current := c.current()
-	return clusters.Registry{State: c.opts.Store, Folder: current.Folder, Nodes: current.Nodes, Identity: func(nodes []inventory.Node) record.Identity {
-		return clusters.ReadIdentity(machineconfig.Source{Inventory: current.Folder}, nodes, c.configOf)
+func (env *environment) registry() clusters.Registry {
+	current := env.current()
+	return clusters.Registry{State: env.opts.Store, Folder: current.Folder, Nodes: current.Nodes, Identity: func(nodes []inventory.Node) record.Identity {
+		return clusters.ReadIdentity(machineconfig.Source{Inventory: current.Folder}, nodes, env.configOf)
 	}}
 }
 

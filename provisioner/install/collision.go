@@ -14,12 +14,12 @@ type Collision struct {
 
 // Collisions returns the values that several nodes of the inventory have, with the strongest key
 // first. It uses what BMCs reported to this process.
-func (c *Controller) Collisions() []Collision { return collisions(c.fleet) }
+func (c *Controller) Collisions() []Collision { return collisions(c.env.fleet) }
 
 // Conflict says why a node, given as cluster/name, cannot be told apart from others. It returns ""
 // if it can.
 func (c *Controller) Conflict(id string) string {
-	verdict, known := c.fleet.Own(id)
+	verdict, known := c.env.fleet.Own(id)
 	if !known || verdict.Outcome != identity.Conflict {
 		return ""
 	}

@@ -38,7 +38,7 @@ func TestCollisionsSayWhoIsFrozenByThem(t *testing.T) {
 	if diff := cmp.Diff(want, collisions(f)); diff != "" {
 		t.Error(diff)
 	}
-	c := &Controller{fleet: f}
+	c := &Controller{env: &environment{fleet: f}}
 	for id, conflict := range map[string]bool{"a/node-1": false, "a/node-3": true, "b/node-5": false, "b/node-6": false, "b/node-8": true, "b/node-10": false} {
 		if got := c.Conflict(id); (got != "") != conflict {
 			t.Errorf("the conflict of %s is %q", id, got)

@@ -21,43 +21,54 @@ const applyPatience = 20 * time.Second
 // maxApplies limits how often a config is sent to a node that may have taken it already.
 const maxApplies = 5
 
-// configure is the handler of Maintenance for a node that gets a config. It first checks everything
+// configuration is the phase in which a node in maintenance mode gets its machine config.
+type configuration struct {
+	node  *node
+	bmc   *bmcSession
+	disks *diskPreparation
+
+	configsSent int
+}
+
+// configure is the work of Maintenance for a node that gets a config. It first checks everything
 // that can be checked without writing to the disk: the next boot, the disk for Talos, the
 // cards, and the config itself.
-func configure(ctx context.Context, n *node) (transition, error) {
-	n.followLease(ctx)
+func (cf *configuration) configure(ctx context.Context) (transition, error) {
+	n := cf.node
+
+	cf.followLease(ctx)
 	if step(n.snapshot().Step) == stepApplying {
-		return n.apply(ctx)
+		return cf.apply(ctx)
 	}
 	if !n.goal.Installs() { // only its data disks keep it from its goal
-		return n.wipeData(ctx)
+		return cf.disks.wipeData(ctx)
 	}
-	if err := n.leaveNetworkBoot(ctx); err != nil {
+	if err := cf.bmc.leaveNetworkBoot(ctx); err != nil {
 		return transition{}, err
 	}
 	host := n.host()
-	disks, err := n.c.opts.Prober.Disks(ctx, host)
+	disks, err := n.env.opts.Prober.Disks(ctx, host)
 	if err != nil {
 		return transition{}, failed(CauseTalos, "read the disks of the machine at %s: %w", host, err)
 	}
 	disk, err := n.config.SelectDisk(disks)
 	if err != nil {
-		return transition{}, n.c.withDiskHint(n.Node, disks, failed(CauseInstallDisk, "%s: %w", n.diskNote(), err))
+		return transition{}, n.env.withDiskHint(n.Node, disks, failed(CauseInstallDisk, "%s: %w", n.diskNote(), err))
 	}
-	config, warnings, err := n.checkCards(ctx, host)
+	config, warnings, err := cf.checkCards(ctx, host)
 	if err != nil {
 		return transition{}, err
 	}
-	answer, err := n.c.opts.Prober.Apply(ctx, host, config.Data(), true, n.checkMachine)
+	answer, err := n.env.opts.Prober.Apply(ctx, host, config.Data(), true, n.checkMachine)
 	if err != nil {
 		return transition{}, refusedConfig(ctx, "the node rejected its machine config in a dry run; "+n.diskNote(), err)
 	}
-	replaces, err := n.prepareDisks(ctx)
+	replaces, err := cf.disks.prepareDisks(ctx)
 	if err != nil {
 		return transition{}, err
 	}
 	if wipesData(n.snapshot()) {
-		return n.wipeData(ctx)
+		return cf.disks.wipeData(ctx)
 	}
 	n.amend(func(r *store.Node) { r.InstallDisk, r.InstallDiskID = disk.DevPath, diskID(disk, disks) })
 	message := "machine config passed the dry run; installing Talos to " + strings.TrimSpace(disk.DevPath+" "+disk.Model)
@@ -65,7 +76,7 @@ func configure(ctx context.Context, n *node) (transition, error) {
 		message += ", a mirror of " + strings.Join(disk.Members, " and ")
 	}
 	message += replaces
-	n.installing = beginInstalling(ctx, n, disk, disks)
+	n.installing = cf.beginInstalling(ctx, disk, disks)
 	warnings = slices.Concat(warnings, warnOfBootDisks(disk, disks))
 	if len(warnings) > 0 {
 		message += "; warning: " + strings.Join(warnings, "; ")
@@ -100,12 +111,14 @@ func describeDisk(disk talos.Disk, all []talos.Disk) string {
 
 // apply sends the config. The step was stored before, so every later process knows that the node
 // may have the config.
-func (n *node) apply(ctx context.Context) (transition, error) {
+func (cf *configuration) apply(ctx context.Context) (transition, error) {
+	n := cf.node
+
 	if err := n.mayAct(ctx); err != nil {
 		return transition{}, err
 	}
-	n.configsSent++
-	if n.configsSent > maxApplies {
+	cf.configsSent++
+	if cf.configsSent > maxApplies {
 		return transition{}, failed(CauseTalos, "its machine config was sent %d times, and it is still in maintenance mode", maxApplies)
 	}
 	config, err := n.configToSend()
@@ -115,7 +128,7 @@ func (n *node) apply(ctx context.Context) (transition, error) {
 	patience := time.NewTimer(applyPatience)
 	defer patience.Stop()
 	for {
-		_, err := n.c.opts.Prober.Apply(ctx, n.host(), config.Data(), false, n.checkMachine)
+		_, err := n.env.opts.Prober.Apply(ctx, n.host(), config.Data(), false, n.checkMachine)
 		var refused *Failure
 		switch {
 		case err == nil:
@@ -136,7 +149,7 @@ func (n *node) apply(ctx context.Context) (transition, error) {
 			return transition{}, ctx.Err()
 		case <-patience.C:
 			return transition{State: Configured, Step: stepUnsure, Message: fmt.Sprintf("the connection to its maintenance API closed while its config was being sent (%v)", err)}, nil
-		case <-time.After(n.c.opts.PollInterval):
+		case <-time.After(n.env.opts.PollInterval):
 		}
 	}
 }
@@ -144,10 +157,10 @@ func (n *node) apply(ctx context.Context) (transition, error) {
 // checkMachine returns an error if the machine at the other end is not the node. It is called over
 // the same connection through which the config is sent (I5).
 func (n *node) checkMachine(o talos.Observation) error {
-	if err := n.c.opts.Store.MayWork(n.ID()); err != nil { // connecting may have taken long
+	if err := n.env.opts.Store.MayWork(n.ID()); err != nil { // connecting may have taken long
 		return &lifecycle.StoreError{Err: err}
 	}
-	if miss := n.c.confirm(n.Node, o); miss != "" {
+	if miss := n.env.confirm(n.Node, o); miss != "" {
 		return failed(CauseWrongMachine, "at %s %s", n.host(), miss)
 	}
 	return nil
@@ -168,31 +181,4 @@ func refusedConfig(ctx context.Context, what string, err error) error {
 		return failed(CauseConfigured, "%s: someone else configured it in the meantime: %w", what, err)
 	}
 	return failed(CauseTalos, "%s: %w", what, err)
-}
-
-// leaveNetworkBoot ensures that the next boot is from the disk. If the BMC kept the one-time
-// override, the node would boot from the network again after its installation.
-func (n *node) leaveNetworkBoot(ctx context.Context) error {
-	if n.State() == Maintenance && n.observed().overrideGone {
-		return nil
-	}
-	override, err := n.readOverride(ctx)
-	if err != nil || !override.Armed() {
-		return err
-	}
-	if err := n.openBMC(ctx); err != nil {
-		return err
-	}
-	defer n.closeBMC(ctx)
-	if err := n.session.Disarm(ctx); err != nil {
-		return err
-	}
-	if override, err = n.session.BootOverride(ctx); err != nil {
-		return err
-	}
-	if override.Armed() {
-		return failed(CauseOverrideKept, "the BMC at %s keeps the boot override %s %s, although the node has booted and the override was cleared", n.BMC.Address, override.Target, override.Enabled)
-	}
-	n.c.opts.Log.Info("the BMC had kept the one-time boot override, which was cleared", "node", n.ID(), "bmc", n.BMC.Address)
-	return nil
 }

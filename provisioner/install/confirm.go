@@ -11,11 +11,11 @@ import (
 // confirm checks that a Talos in maintenance runs on this node, in the right version (I5). If not,
 // it returns the reason. In the whole fleet, the facts must match only this node. A serial that the
 // boards of a chassis share proves nothing.
-func (c *Controller) confirm(n inventory.Node, o talos.Observation) string {
+func (env *environment) confirm(n inventory.Node, o talos.Observation) string {
 	if !o.Up() {
 		return fmt.Sprintf("Talos is not ready in maintenance mode (stage %q)", o.Stage)
 	}
-	verdict := c.fleet.Match(o.Facts)
+	verdict := env.fleet.Match(o.Facts)
 	switch {
 	case verdict.Outcome == identity.Match && verdict.Name != n.ID():
 		return fmt.Sprintf("a different machine responds: it is %s (%s)", verdict.Name, verdict.Reason)

@@ -2,31 +2,27 @@
 // every node from state to state until the Talos at its address is up and is proven to run on the
 // right machine.
 //
-// Plan (plan.go) observes every node and decides about it (judge.go). Run (run.go) stores
-// these decisions (addnodes.go) and starts a goroutine for each node (node.go). The states and
-// their handlers are in moves.go. The boot services report what they see (observe.go) and ask what
-// a machine may boot (director.go). Every step that switches or wipes a machine needs a permit
-// (permit.go).
+// The planner (plan.go) observes every node and decides about it (judge.go). Run (run.go) stores these
+// decisions (addnodes.go), and starts a pipeline for each node. pipeline.go has its phases, and
+// moves.go the moves between their states. The boot services report what they see (observe.go), and ask
+// the director what a machine may boot (director.go). Every step that switches or wipes a machine needs
+// a permit (permit.go).
 //
 // Notes such as (I1) name the rule that a piece of code keeps. docs/contributing/architecture.md lists these rules.
 package install
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/jobs/bootstrap"
 	"github.com/talos-provision/provision/internal/jobs/reinstall"
-	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/outlet"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -34,7 +30,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/pxe/tftp"
 )
 
 // BMC is what the controller needs from the BMC of a node. *bmc.Client implements it.
@@ -145,61 +140,20 @@ type Options struct {
 // an inventory.
 const SiteLabel = "site"
 
-// ofOtherSite reports whether the controller of another site works on the node.
-func (c *Controller) ofOtherSite(n inventory.Node) bool {
-	return c.opts.Site != "" && n.Labels[SiteLabel] != c.opts.Site
-}
-
-// minCycleSlots keeps the default power window full while a power cycle takes up to 160 seconds.
-const minCycleSlots = 128
-
 // Controller plans and carries out runs, and decides for the boot services what a machine may boot.
 // Several runs can work at the same time, on different clusters. It is safe for concurrent use.
 type Controller struct {
-	opts        Options
-	maintenance maintenanceCalls
-	fleet       *observation.Fleet
-	// powerCycles limits how many nodes begin a power cycle in one window of time. powerOns limits
-	// how many of them are then powered on.
-	powerCycles, powerOns *PowerWindow
-	// cycleSlots limits how many nodes wait for powerCycles or are in their power cycle.
-	cycleSlots *semaphore.Weighted
-	// outletTurn lets one node at a time wait for the machine of an unproven outlet.
-	outletTurn *semaphore.Weighted
-	newProof   proofWatch
-	dhcp       dhcpActivity
-	// silentTFTP is the latest transfer that timed out at an address of no known node.
-	silentTFTP atomic.Pointer[tftp.Transfer]
-	moves      moveSet
-	// saveRecord is Store.Record. Tests replace it, to count records and to let it fail.
-	saveRecord func(store.Node, store.Event, ...store.Machine) error
-	// connectAPI is bootstrap.Connect, except in tests.
-	connectAPI func(kubeconfig []byte) (bootstrap.API, error)
+	env      *environment
+	planner  *planner
+	director *director
+	steps    *stepRunner
+	gate     *powerGate
+	proofs   *outletProofs
 
-	refreshing sync.Mutex // held by refreshFleet
-	beginning  sync.Mutex // held by beginRun and EndDeparted
-	publishing sync.Mutex // held by publish
+	beginning sync.Mutex // held by beginRun and EndDeparted
 
-	// counting guards earlierCounted, which means that countEarlier has counted the power-ons of earlier processes.
-	counting       sync.Mutex
-	earlierCounted bool
-
-	// mu protects the fields below, and opts.Power and opts.Budgets.
-	mu          sync.Mutex
-	inventory   Inventory
-	diskOrigins diskOriginReader
-	running     map[string]*run  // the runs that have not ended, by cluster
-	nodes       map[string]*node // the nodes of these runs, by cluster/name
-	// switched are those of these nodes that a power driver may switch.
-	switched []*node
-	// sources are the nodes of the runs by the address that they last used.
-	sources map[netip.Addr]*node
-	// boots are the last noted boots, by cluster/name.
-	boots map[string]notedBoot
-	// etcdTurns has a semaphore for each cluster. It lets one control plane leave etcd at a time.
-	etcdTurns map[string]*semaphore.Weighted
-	// configs are the machine configs that were already made, by cluster/name.
-	configs map[string]renderedConfig
+	mu      sync.Mutex
+	running map[string]*run // the runs that have not ended, by cluster
 }
 
 // New makes a controller. It contacts no machine.
@@ -207,47 +161,17 @@ func New(opts Options) (*Controller, error) {
 	if opts.Dial == nil || opts.Prober == nil {
 		return nil, errors.New("create the controller: Dial and Prober are required")
 	}
-	if opts.Log == nil {
-		opts.Log = slog.New(slog.DiscardHandler)
-	}
-	opts.PollInterval = cmp.Or(opts.PollInterval, time.Second)
-	opts.Budgets = opts.Budgets.withDefaults()
+
+	env := newEnvironment(opts)
+	proofs := &outletProofs{env: env, outletTurn: semaphore.NewWeighted(1)}
+
 	return &Controller{
-		opts:        opts,
-		maintenance: adaptProber(opts.Prober),
-		fleet:       observation.NewFleet(opts.Inventory.Nodes),
-		powerCycles: NewPowerWindow(opts.Power),
-		powerOns:    NewPowerWindow(opts.Power.steady()),
-		cycleSlots:  semaphore.NewWeighted(int64(max(minCycleSlots, 4*opts.Power.Parallel))),
-		outletTurn:  semaphore.NewWeighted(1),
-		moves:       allowedMoves(),
-		saveRecord:  opts.Store.Record,
-		connectAPI:  bootstrap.Connect,
-
-		inventory:   opts.Inventory,
-		diskOrigins: adaptConfigs(opts.Inventory.Configs),
-		running:     map[string]*run{},
-		nodes:       map[string]*node{},
-		sources:     map[netip.Addr]*node{},
-		boots:       map[string]notedBoot{},
-		etcdTurns:   map[string]*semaphore.Weighted{},
-		configs:     map[string]renderedConfig{},
+		env:      env,
+		planner:  &planner{env: env},
+		director: &director{env: env, proofs: proofs, boots: map[string]notedBoot{}},
+		steps:    &stepRunner{env: env},
+		gate:     newPowerGate(env),
+		proofs:   proofs,
+		running:  map[string]*run{},
 	}, nil
-}
-
-// lookup returns a node by its id. It returns nil if no run works on it.
-func (c *Controller) lookup(id string) *node {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.nodes[id]
-}
-
-// publish passes an event that is already stored to OnEvent.
-func (c *Controller) publish(e store.Event) {
-	if c.opts.OnEvent == nil {
-		return
-	}
-	c.publishing.Lock()
-	defer c.publishing.Unlock()
-	c.opts.OnEvent(e)
 }

@@ -30,9 +30,9 @@ type correction struct {
 }
 
 // judgeCorrections compares the config of each node that the run would only wait for with that of the inventory.
-func judgeCorrections(ctx context.Context, c *Controller, plan *Plan, known *machines.Known) {
-	clusterIsNew := sync.OnceValue(func() bool { return hasNeverWorked(ctx, c, plan.Cluster, known) })
-	cut := sync.OnceValue(func() unbooted { return findUnbooted(ctx, c, plan.Cluster) })
+func (pl *planner) judgeCorrections(ctx context.Context, plan *Plan, known *machines.Known) {
+	clusterIsNew := sync.OnceValue(func() bool { return pl.hasNeverWorked(ctx, plan.Cluster, known) })
+	cut := sync.OnceValue(func() unbooted { return pl.env.findUnbooted(ctx, plan.Cluster) })
 	var comparing errgroup.Group
 	comparing.SetLimit(fitParallel)
 	for i, p := range plan.Nodes {
@@ -46,7 +46,7 @@ func judgeCorrections(ctx context.Context, c *Controller, plan *Plan, known *mac
 			plan.Nodes[i] = judgeAwaited(p, known.Find(p.node, p.Facts), cut)
 		default:
 			comparing.Go(func() error {
-				plan.Nodes[i] = judgeCorrection(ctx, c, p, clusterIsNew)
+				plan.Nodes[i] = pl.judgeCorrection(ctx, p, clusterIsNew)
 				return nil
 			})
 		}
@@ -67,31 +67,33 @@ func judgeAwaited(p PlanNode, machine machines.Found, cut func() unbooted) PlanN
 }
 
 // compareLate finds the correction of a worker that was silent during the plan, as it is until its control planes work.
-func compareLate(ctx context.Context, n *node) error {
+func (db *diskBoot) compareLate(ctx context.Context) error {
+	n := db.node
+
 	m, err := n.observe(ctx, observation.Target{})
 	if err != nil || m.System != observation.Configured {
 		return err
 	}
-	n.comparesLater = false
-	known, err := machines.Load(n.c.opts.Store)
+	db.comparesLater = false
+	known, err := machines.Load(n.env.opts.Store)
 	if err != nil {
 		return &lifecycle.StoreError{Err: err}
 	}
 	p := PlanNode{Cluster: n.Cluster, Node: n.Name, TalosVersion: n.TalosVersion, node: n.Node, host: m.Host, config: n.config, configured: m}
-	p = judgeCorrection(ctx, n.c, p, func() bool { return false })
+	p = (&planner{n.env}).judgeCorrection(ctx, p, func() bool { return false })
 	plan := Plan{Cluster: n.Cluster, Nodes: []PlanNode{p}}
-	n.c.judgeJoining(ctx, &plan, known)
+	(&planner{n.env}).judgeJoining(ctx, &plan, known)
 	p = plan.Nodes[0]
 	if p.failure != nil {
 		return p.failure
 	}
-	n.correction = p.correction
+	db.correction = p.correction
 	n.amend(func(r *store.Node) { r.Warnings = slices.Concat(r.Warnings, p.Warnings) })
 	return nil
 }
 
-func judgeCorrection(ctx context.Context, c *Controller, p PlanNode, clusterIsNew func() bool) PlanNode {
-	admin := c.adminOf(p.node)
+func (pl *planner) judgeCorrection(ctx context.Context, p PlanNode, clusterIsNew func() bool) PlanNode {
+	admin := pl.env.adminOf(p.node)
 	m := p.configured
 	if !runsFromDisk(m.Running) {
 		p.Warnings = append(p.Warnings, warnOfFailedInstaller(ctx, admin, m.Host, p.node)...)
@@ -106,14 +108,14 @@ func judgeCorrection(ctx context.Context, c *Controller, p PlanNode, clusterIsNe
 		p.Warnings = append(p.Warnings, fmt.Sprintf("it keeps its machine config, which cannot be compared with the inventory: %v", err))
 	case err != nil:
 	case isNew:
-		return planCorrection(ctx, c, p, found)
+		return pl.planCorrection(ctx, p, found)
 	case len(found.Keys) > 0:
 		p.Warnings = append(p.Warnings, fmt.Sprintf("it may have been in service, so only %s sends its changed machine config", advice.ConfigApply.Of(p.Cluster, p.Node).Inline()))
 	}
 	return p
 }
 
-func planCorrection(ctx context.Context, c *Controller, p PlanNode, found drift.Node) PlanNode {
+func (pl *planner) planCorrection(ctx context.Context, p PlanNode, found drift.Node) PlanNode {
 	if obstacle := findCorrectionObstacle(p, found); obstacle != "" {
 		f := held(CauseMachineConfig, "it has never been Ready, and its changed machine config needs a new installation: %s", obstacle)
 		f.Hint = "undo that change, or run `" + reinstallCommand(p.node, Request{}) + "`"
@@ -131,12 +133,12 @@ func planCorrection(ctx context.Context, c *Controller, p PlanNode, found drift.
 	if len(changes) == 0 {
 		return planRetry(p)
 	}
-	links, err := c.readLinks(ctx, p.configured)
+	links, err := pl.readLinks(ctx, p.configured)
 	if err != nil {
 		return p.refuse(failed(CauseTalos, "read the links of the machine at %s: %w", p.host, err))
 	}
 	bootMAC := cmp.Or(found.Active.CardMAC(), p.configured.Record.BootMAC)
-	fit, err := c.fitConfig(ctx, p.node, p.config, seenNICs{p.host, bootMAC, links})
+	fit, err := pl.env.fitConfig(ctx, p.node, p.config, seenNICs{p.host, bootMAC, links})
 	if err != nil {
 		return p.refuse(&Failure{Cause: CauseMachineConfig, Err: err, Hint: cardsHint})
 	}
@@ -198,19 +200,21 @@ func findCorrectionObstacle(p PlanNode, found drift.Node) string {
 }
 
 // sendCorrection sends the config of the plan. After an interruption, the next plan finds what is left to do (I8).
-func sendCorrection(ctx context.Context, n *node, host string, running talos.Running) error {
-	planned := n.correction
-	n.correction = nil
+func (db *diskBoot) sendCorrection(ctx context.Context, host string, running talos.Running) error {
+	n := db.node
+
+	planned := db.correction
+	db.correction = nil
 	if mayHaveWorked(ctx, n.admin, host, running) {
 		f := held(CauseConfigured, "it may have become Ready since the plan, so it has not got its changed machine config")
 		f.Hint = "send that with " + advice.ConfigApply.Of(n.Cluster).Inline()
 		return f
 	}
-	if err := permitChange(ctx, n); err != nil {
+	if err := db.permits.permitChange(ctx); err != nil {
 		return err
 	}
 	if planned.changes == "" {
-		return rebootNewNode(ctx, n, host, running, "rebooting it, so that Talos pulls its images again")
+		return db.rebootNewNode(ctx, host, running, "rebooting it, so that Talos pulls its images again")
 	}
 	mode := talos.ApplyNow
 	if planned.reboots {
@@ -222,7 +226,7 @@ func sendCorrection(ctx context.Context, n *node, host string, running talos.Run
 	}
 	message := "accepted its changed machine config: " + planned.changes
 	if planned.reboots {
-		return rebootNewNode(ctx, n, host, running, message+"; rebooting it")
+		return db.rebootNewNode(ctx, host, running, message+"; rebooting it")
 	}
 	return n.tell(message)
 }

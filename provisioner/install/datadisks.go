@@ -20,10 +20,10 @@ import (
 // the new installation (I8, I15).
 
 // readUsage sets either Usage or UsageErr.
-func (c *Controller) readUsage(ctx context.Context, m *observation.Machine) {
-	var reader usageReader = c.maintenance.disks
+func (env *environment) readUsage(ctx context.Context, m *observation.Machine) {
+	var reader usageReader = env.maintenance.disks
 	if m.System != observation.Maintenance {
-		reader = c.adminOf(m.Node)
+		reader = env.adminOf(m.Node)
 	}
 	if reader == nil || m.System == observation.Silent || m.System == observation.Unproven {
 		m.UsageErr = errNoTalosAccess
@@ -54,26 +54,28 @@ func beforeConfig(r store.Node) bool {
 
 // wipeData is the step of Maintenance that wipes the data disks. Only the client's own limit applies, which follows their size.
 // The node enters Maintenance again, because the checks before its machine config may be hours old by then.
-func (n *node) wipeData(ctx context.Context) (transition, error) {
-	m, err := n.checkVolumes(ctx)
+func (dp *diskPreparation) wipeData(ctx context.Context) (transition, error) {
+	n := dp.node
+
+	m, err := dp.checkVolumes(ctx)
 	if err != nil {
 		return transition{}, err
 	}
-	if n.c.readUsage(ctx, m); ctx.Err() != nil {
+	if n.env.readUsage(ctx, m); ctx.Err() != nil {
 		return transition{}, ctx.Err()
 	}
-	permit, err := n.decide(ctx, m, preflight.WipeData)
+	permit, err := dp.permits.decide(ctx, m, preflight.WipeData)
 	if err != nil {
 		return transition{}, err
 	}
-	job := diskwipe.Job{State: n.c.opts.Store, Run: n.run.ID, Tell: n.tell}
+	job := diskwipe.Job{State: n.env.opts.Store, Run: n.run.ID, Tell: n.tell}
 	if err := job.ReportSkipped(n.Node, permit.DataWipe().Skipped); err != nil {
 		return transition{}, err
 	}
-	err = job.InPlace(ctx, permit, preflight.InMaintenance(n.c.maintenance.disks, n.checkMachine))
+	err = job.InPlace(ctx, permit, preflight.InMaintenance(n.env.maintenance.disks, n.checkMachine))
 	switch _, refused := errors.AsType[preflight.Refusal](err); {
 	case err == nil:
-		disks, _ := n.c.opts.Prober.Disks(ctx, n.host()) // without them, the record keeps the old ones
+		disks, _ := n.env.opts.Prober.Disks(ctx, n.host()) // without them, the record keeps the old ones
 		n.noteHardware(talos.Observation{Disks: disks})
 		return transition{State: Maintenance, Message: "is in maintenance mode, and " + diskwipe.Scope(permit.DataWipe()) + " wiped", Change: func(r *store.Node) { r.DataWipe = nil }}, nil
 	case ctx.Err() != nil:

@@ -19,7 +19,7 @@ import (
 
 // judgeData adds the data disks to the decision about a node. Only a request that a person confirms selects any. A daemon goes on
 // with those in the record of the interrupted run (I18).
-func (c *Controller) judgeData(ctx context.Context, p PlanNode, m *observation.Machine, request Request, unfinished string) PlanNode {
+func (pl *planner) judgeData(ctx context.Context, p PlanNode, m *observation.Machine, request Request, unfinished string) PlanNode {
 	if p.failure != nil {
 		return p
 	}
@@ -32,12 +32,12 @@ func (c *Controller) judgeData(ctx context.Context, p PlanNode, m *observation.M
 	case !p.Reinstall, request.Automatic:
 	case request.Continued && resumes:
 		request.WipeDataDisks = talos.WipeMethod(left.Method)
-		return c.withDataWipe(p, consentTo(left), request)
+		return pl.withDataWipe(p, consentTo(left), request)
 	case request.Continued, request.WipeDataDisks == "":
 	case resumes && left.Method == string(request.WipeDataDisks):
-		return c.withDataWipe(p, consentTo(left), request)
+		return pl.withDataWipe(p, consentTo(left), request)
 	case p.awaitsConfig():
-		return c.selectDataDisks(ctx, p, m, request)
+		return pl.selectDataDisks(ctx, p, m, request)
 	default:
 		p.Warnings = append(p.Warnings, "its data disks are not wiped, because it was reinstalled already: use `provision wipe`")
 		return p
@@ -63,16 +63,16 @@ func (p PlanNode) awaitsConfig() bool {
 }
 
 // selectDataDisks reads the data disks of a machine, and adds them to its plan if the preflight allows their wipe.
-func (c *Controller) selectDataDisks(ctx context.Context, p PlanNode, observed *observation.Machine, request Request) PlanNode {
+func (pl *planner) selectDataDisks(ctx context.Context, p PlanNode, observed *observation.Machine, request Request) PlanNode {
 	m := new(*observed)
-	if c.readUsage(ctx, m); m.Usage == nil {
+	if pl.env.readUsage(ctx, m); m.Usage == nil {
 		return p.refuseData(viaMaintenance(p.node, request, fmt.Errorf("its data disks cannot be read, so the plan cannot name them: %w", m.UsageErr)))
 	}
-	if config, has, err := c.configOf(p.node); has && err == nil && m.System == observation.Maintenance {
+	if config, has, err := pl.env.configOf(p.node); has && err == nil && m.System == observation.Maintenance {
 		disk, _ := config.SelectDisk(m.Probe.Disks) // whoever sends the config reports the error
 		m.InstallDisk = disk.DevPath
 	}
-	action, consent := preflight.Reinstall, c.consentOf(p, request)
+	action, consent := preflight.Reinstall, pl.consentOf(p, request)
 	if m.System == observation.Maintenance {
 		action = preflight.WipeData
 	}
@@ -90,16 +90,16 @@ func (c *Controller) selectDataDisks(ctx context.Context, p PlanNode, observed *
 		return p.refuseData(f)
 	}
 	p.Warnings = append(p.Warnings, consent.Data.Warnings(m)...)
-	return c.withDataWipe(p, consent.Data, request)
+	return pl.withDataWipe(p, consent.Data, request)
 }
 
 // withDataWipe returns a node whose plan names the disks, or holds it if the run could not wipe them (I12, I16).
-func (c *Controller) withDataWipe(p PlanNode, w preflight.DataWipe, request Request) PlanNode {
+func (pl *planner) withDataWipe(p PlanNode, w preflight.DataWipe, request Request) PlanNode {
 	for _, skipped := range w.Skipped {
 		p.Warnings = append(p.Warnings, skipped.String())
 	}
-	unsupported := c.maintenance.disks == nil || !talos.WipesInMaintenance(p.TalosVersion)
-	skipsMaintenance := cmp.Or(p.state, State(p.record.State)) != Maintenance && c.fetchesConfig(p.node, p.Until)
+	unsupported := pl.env.maintenance.disks == nil || !talos.WipesInMaintenance(p.TalosVersion)
+	skipsMaintenance := cmp.Or(p.state, State(p.record.State)) != Maintenance && pl.env.fetchesConfig(p.node, p.Until)
 	switch {
 	case len(w.Disks) == 0 && (unsupported || skipsMaintenance):
 		return p

@@ -13,12 +13,12 @@ import (
 )
 
 // fetching is like inLife, with delivery by URL. It also returns the token of node-1.
-func fetching(t *testing.T, s *site, state State, at step) (*Controller, *node, string) {
+func fetching(t *testing.T, s *site, state State, at step) (*Controller, *pipeline, string) {
 	t.Helper()
 	c, n, _ := inLife(t, s, state, at)
-	c.opts.Delivery = DeliverByURL
+	c.env.opts.Delivery = DeliverByURL
 	n.renewToken()
-	return c, n, n.currentToken()
+	return c, n, n.trace.currentToken()
 }
 
 var home, stranger = netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.99")
@@ -83,7 +83,7 @@ func TestI3AConfigGoesToTheNodesOwnAddressWhoeverAskedForItsScript(t *testing.T)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, n, token := fetching(t, &site{}, Booting, stepNone)
-			n.IP, n.record.Facts, c.opts.Leases = tt.ip, board1, tt.leases
+			n.IP, n.record.Facts, c.env.opts.Leases = tt.ip, board1, tt.leases
 			answer := c.Direct(t.Context(), httpboot.Request{Facts: board1, Arch: "amd64", Platform: "efi", Source: tt.source})
 			if answer.ConfigToken != token {
 				t.Fatalf("it got no script with the token: %+v", answer)
@@ -109,8 +109,8 @@ func TestI12ANodeWhoseAddressNobodyKnowsIsNotBootedToFetchItsConfig(t *testing.T
 		{"our DHCP", "", given, false},
 		{"neither", "", nil, true},
 	} {
-		n.IP, c.opts.Leases = tt.ip, tt.leases
-		if f := c.checkDelivery(n.Node, UntilReady, ""); (f != nil) != tt.refused || f != nil && !strings.Contains(f.Error(), "set ip") {
+		n.IP, c.env.opts.Leases = tt.ip, tt.leases
+		if f := c.planner.checkDelivery(n.Node, UntilReady, ""); (f != nil) != tt.refused || f != nil && !strings.Contains(f.Error(), "set ip") {
 			t.Errorf("with %s: %v, refused: want %t", tt.what, f, tt.refused)
 		}
 	}
@@ -132,7 +132,7 @@ func TestATokenIsUsedUpByAWholeDownloadAndGivenBackByABrokenOne(t *testing.T) {
 	if _, ok := c.HandOut(token, home); ok {
 		t.Error("the token is good for a second download")
 	}
-	if !n.observed().fetched {
+	if !n.trace.observed().fetched {
 		t.Error("nobody learns that the config was fetched")
 	}
 }
@@ -142,7 +142,7 @@ func TestEachBootHasATokenOfItsOwn(t *testing.T) {
 	t.Parallel()
 	c, n, token := fetching(t, &site{}, Booting, stepNone)
 	n.renewToken()
-	if _, ok := c.HandOut(token, home); ok || n.currentToken() == token || len(token) < 26 {
+	if _, ok := c.HandOut(token, home); ok || n.trace.currentToken() == token || len(token) < 26 {
 		t.Errorf("the token of an earlier boot is good: %t; it has %d characters", ok, len(token))
 	}
 }
@@ -151,7 +151,7 @@ func TestARequestForAConfigFromAnotherAddressIsTold(t *testing.T) {
 	t.Parallel()
 	c, n, token := fetching(t, &site{}, Booting, stepNone)
 	c.HandOut(token, stranger)
-	if told := n.followProblem().Message; !strings.Contains(told, stranger.String()) || strings.Contains(told, token) {
+	if told := n.networkBoot.followProblem().Message; !strings.Contains(told, stranger.String()) || strings.Contains(told, token) {
 		t.Errorf("told: %q; want the address and no token", told)
 	}
 }
@@ -162,22 +162,22 @@ func TestI2ANodeThatMayHaveFetchedItsConfigIsNotBootedAnew(t *testing.T) {
 	t.Parallel()
 	s := &site{answers: map[string]talos.Observation{}, running: map[string]talos.Running{}}
 	c, n, token := fetching(t, s, Booting, step(stageInitramfs))
-	n.seen.stage = stageInitramfs
-	if next, err := n.bootFailed(); err == nil && next.State != Pending {
+	n.trace.seen.stage = stageInitramfs
+	if next, err := n.networkBoot.bootFailed(); err == nil && next.State != Pending {
 		t.Errorf("a node that was handed nothing goes to %s", next.State)
 	}
 	handout, _ := c.HandOut(token, home)
 	handout.Done(false)
-	if next, err := n.bootFailed(); err != nil || next.State != Configured || next.Step != stepUnsure {
+	if next, err := n.networkBoot.bootFailed(); err != nil || next.State != Configured || next.Step != stepUnsure {
 		t.Errorf("when its time is up: %+v, %v; want Configured, unsure", next, err)
 	}
 	s.answers["10.0.0.1"] = talos.Observation{State: talos.Configured}
 	s.running["10.0.0.1"] = talos.Running{State: talos.Configured, WrongPKI: true}
-	if _, err := n.probe(t.Context()); causeOf(err) != CauseConfigured {
+	if _, err := n.networkBoot.probe(t.Context()); causeOf(err) != CauseConfigured {
 		t.Errorf("a Talos of another cluster answers: %v, want %q", err, CauseConfigured)
 	}
 	s.running["10.0.0.1"] = etcdOf(board1, true)
-	if next, err := n.probe(t.Context()); err != nil || next.State != Configured {
+	if next, err := n.networkBoot.probe(t.Context()); err != nil || next.State != Configured {
 		t.Errorf("it answers with the cluster's certificate: %+v, %v; want Configured", next, err)
 	}
 }
@@ -199,13 +199,13 @@ func TestI14ANodeThatRebootsWhileItIsAskedIsNotTakenForAnOldInstallation(t *test
 				running: map[string]talos.Running{"10.0.0.1": running},
 			}
 			c, n, token := fetching(t, s, Booting, step(stageInitramfs))
-			n.seen.stage = stageInitramfs
+			n.trace.seen.stage = stageInitramfs
 			handout, _ := c.HandOut(token, home)
 			handout.Done(true)
-			if next, err := n.probe(t.Context()); err != nil || next.State != "" {
+			if next, err := n.networkBoot.probe(t.Context()); err != nil || next.State != "" {
 				t.Errorf("%+v, %v; want it to wait", next, err)
 			}
-			if next := n.followConfig(); next.State != Configured {
+			if next := n.networkBoot.followConfig(); next.State != Configured {
 				t.Errorf("it goes on to %q, want Configured", next.State)
 			}
 		})
@@ -231,8 +231,8 @@ func TestI8AResumedNodeThatAnswersWithItsClustersCertificateHasFetchedItsConfig(
 				running: map[string]talos.Running{"10.0.0.1": etcdOf(tt.there, true)},
 			}
 			_, n, _ := fetching(t, s, Booting, step(stageInitramfs))
-			n.seen.stage, n.resumed = stageInitramfs, tt.resumed
-			next, err := n.probe(t.Context())
+			n.trace.seen.stage, n.resumed = stageInitramfs, tt.resumed
+			next, err := n.networkBoot.probe(t.Context())
 			if causeOf(err) != tt.cause || (tt.cause == "") != (next.State == Configured) {
 				t.Errorf("%+v, %v; want cause %q", next, err, tt.cause)
 			}
@@ -259,7 +259,7 @@ func TestOnlyNodesThatTakeArgumentsFetchTheirConfig(t *testing.T) {
 		{"virtual media", medium, UntilReady, false},
 		{"Secure Boot", inventory.Node{SecureBoot: true}, UntilReady, false},
 	} {
-		if got := c.fetchesConfig(tt.node, tt.goal); got != tt.want {
+		if got := c.env.fetchesConfig(tt.node, tt.goal); got != tt.want {
 			t.Errorf("%s: %t, want %t", tt.what, got, tt.want)
 		}
 	}

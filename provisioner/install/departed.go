@@ -96,7 +96,7 @@ func DepartedFailures(s *store.Store, nodes []inventory.Node) ([]store.Node, err
 
 // ForgetDepartedFailures deletes what DepartedFailures finds. The machines keep their protection and their records.
 func (c *Controller) ForgetDepartedFailures(nodes []inventory.Node) error {
-	failures, err := DepartedFailures(c.opts.Store, nodes)
+	failures, err := DepartedFailures(c.env.opts.Store, nodes)
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func presentMachines(s *store.Store, nodes []inventory.Node) (map[string]bool, e
 func (c *Controller) EndDeparted() (idle []store.Run, failures error) {
 	c.beginning.Lock()
 	defer c.beginning.Unlock()
-	runs, err := c.opts.Store.Runs()
+	runs, err := c.env.opts.Store.Runs()
 	if err != nil {
 		return nil, err
 	}
@@ -139,15 +139,15 @@ func (c *Controller) EndDeparted() (idle []store.Run, failures error) {
 		c.mu.Lock()
 		active := c.running[r.Cluster] != nil
 		c.mu.Unlock()
-		if active || r.Site != c.opts.Site || !r.Finished.IsZero() {
+		if active || r.Site != c.env.opts.Site || !r.Finished.IsZero() {
 			continue
 		}
-		departed, over, err := Departed(c.opts.Store, r, c.current().Nodes)
+		departed, over, err := Departed(c.env.opts.Store, r, c.env.current().Nodes)
 		if err == nil {
 			err = c.forget(departed)
 		}
 		if err == nil && over {
-			err = c.opts.Store.FinishRun(r, time.Now())
+			err = c.env.opts.Store.FinishRun(r, time.Now())
 		}
 		if err != nil || !over {
 			idle, failures = append(idle, r), errors.Join(failures, err)
@@ -160,7 +160,7 @@ func (c *Controller) forget(departed []store.Node) error {
 	if len(departed) == 0 {
 		return nil
 	}
-	all, err := c.opts.Store.Machines()
+	all, err := c.env.opts.Store.Machines()
 	if err != nil {
 		return err
 	}
@@ -174,10 +174,10 @@ func (c *Controller) forget(departed []store.Node) error {
 			Time: time.Now().UTC(), Run: record.Run, Cluster: record.Cluster, Node: record.Name, State: string(Pending), Previous: record.State,
 			Message: "removed from the inventory, so it is no longer part of its run",
 		}
-		if err := c.opts.Store.Forget(record.Cluster, record.Name, event, m); err != nil {
+		if err := c.env.opts.Store.Forget(record.Cluster, record.Name, event, m); err != nil {
 			return err
 		}
-		c.publish(event)
+		c.env.publish(event)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ type dhcpActivity struct {
 // ObserveDHCP notes that this host serves DHCP on these interfaces, or on all if none is named. It
 // returns the function for dhcp.Options.OnPacket.
 func (c *Controller) ObserveDHCP(interfaces ...string) func(dhcp.Packet) {
-	d := &c.dhcp
+	d := &c.env.dhcp
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.interfaces = cmp.Or(strings.Join(interfaces, " or "), "any interface of this host")

@@ -3,47 +3,57 @@ package install
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"strings"
+	"sync"
 
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/pxe/httpboot"
 )
 
+// director answers the boot services, and passes what they see on to the nodes.
+type director struct {
+	env    *environment
+	proofs *outletProofs
+
+	mu sync.Mutex
+	// boots are the last noted boots, by cluster/name.
+	boots map[string]notedBoot
+}
+
 // Direct decides what a machine gets that asks for a boot script (I3). It gets an install script
 // only if its facts match one armed node and no other. If the node will be armed soon, the machine
 // waits for a limited time. Otherwise it boots its own disk.
 func (c *Controller) Direct(_ context.Context, r httpboot.Request) httpboot.Answer {
-	answer := c.direct(r)
-	c.opts.Log.Info("a machine requested a boot script", "node", answer.Node, "boots", answer.Kind.String(), "reason", answer.Reason,
+	answer := c.director.direct(r)
+	c.env.opts.Log.Info("a machine requested a boot script", "node", answer.Node, "boots", answer.Kind.String(), "reason", answer.Reason,
 		"source", r.Source, "serial", r.Facts.Serial, "boardSerial", r.Facts.BoardSerial, "uuid", r.Facts.UUID, "macs", r.Facts.MACs)
 	return answer
 }
 
 // direct finds the node of the machine that asks.
-func (c *Controller) direct(r httpboot.Request) httpboot.Answer {
-	verdict := c.fleet.Match(r.Facts)
+func (d *director) direct(r httpboot.Request) httpboot.Answer {
+	verdict := d.env.fleet.Match(r.Facts)
 	switch verdict.Outcome {
 	case identity.Match:
 	case identity.Conflict:
 		if !r.Head {
-			c.noteConflict(verdict)
-			c.noteRequestByMAC(r.Facts.MACs)
+			d.noteConflict(verdict)
+			d.proofs.noteRequestByMAC(r.Facts.MACs)
 		}
 		return local("", verdict.Reason)
 	case identity.Nobody:
 		return local("", verdict.Reason)
 	}
 	if !r.Head {
-		c.noteRequest(verdict.Name)
+		d.proofs.noteRequest(verdict.Name)
 	}
-	n := c.lookup(verdict.Name)
-	if n == nil && c.interrupted(verdict.Name, r) {
+	n := d.env.active.lookup(verdict.Name)
+	if n == nil && d.interrupted(verdict.Name, r) {
 		return httpboot.Answer{Kind: httpboot.Wait, Node: verdict.Name, Reason: "the run that booted it was interrupted, and may continue soon"}
 	}
 	if n == nil {
 		answer := local(verdict.Name, "no run is working on it")
-		inventoried, _ := c.fleet.Node(verdict.Name)
+		inventoried, _ := d.env.fleet.Node(verdict.Name)
 		answer.LocalBoot = inventoried.LocalBoot
 		return answer
 	}
@@ -59,17 +69,17 @@ const interruptedWaits = 24
 // interrupted reports whether an interrupted run was booting the node, and nobody stopped that run.
 // If the machine booted its own disk now, it would need another power cycle. It gets no install
 // script before the run continues (I3).
-func (c *Controller) interrupted(id string, r httpboot.Request) bool {
-	if c.opts.Store == nil || r.Waits >= interruptedWaits {
+func (d *director) interrupted(id string, r httpboot.Request) bool {
+	if d.env.opts.Store == nil || r.Waits >= interruptedWaits {
 		return false
 	}
 	cluster, name, _ := strings.Cut(id, "/")
-	record, found, err := c.opts.Store.Node(cluster, name)
+	record, found, err := d.env.opts.Store.Node(cluster, name)
 	booting := State(record.State).InFlight() || State(record.State) == Armed && step(record.Step) == stepPoweringOn || awaitsCaller(record)
 	if err != nil || !found || !booting {
 		return false
 	}
-	run, unfinished, err := c.opts.Store.UnfinishedRun(cluster, c.opts.Site)
+	run, unfinished, err := d.env.opts.Store.UnfinishedRun(cluster, d.env.opts.Site)
 	return err == nil && unfinished && !run.Stopped && run.ID == record.Run
 }
 
@@ -82,15 +92,15 @@ func local(node, reason string) httpboot.Answer {
 func (n *node) direct(r httpboot.Request) httpboot.Answer {
 	id, record := n.ID(), n.snapshot()
 	switch {
-	case n.armed() && n.manual && stages[n.observed().stage].rank >= stages[stageInitramfs].rank:
+	case n.armed() && n.manual && stages[n.trace.observed().stage].rank >= stages[stageInitramfs].rank:
 		return local(id, "its install script was already served") // without a BMC, the network may come first at every boot
 	case n.armed():
 	case awaitsCaller(record):
-		n.noteCaller(r)
+		n.trace.noteCaller(r)
 		return httpboot.Answer{Kind: httpboot.Wait, Node: id, Reason: "it is being checked again before it gets its install script"}
 	case settled(State(record.State)):
 		if !r.Head {
-			n.noteReturn(State(record.State), r.Source)
+			n.trace.noteReturn(State(record.State), r.Source)
 		}
 		return local(id, "it is "+record.State)
 	default:
@@ -99,11 +109,11 @@ func (n *node) direct(r httpboot.Request) httpboot.Answer {
 	if r.Arch != n.Arch {
 		reason := fmt.Sprintf("its architecture is %q and the inventory says %q", r.Arch, n.Arch)
 		if !r.Head {
-			n.refuse(reason)
+			n.trace.refuse(reason)
 		}
 		return local(id, reason)
 	}
-	if s := n.c.opts.Store; s != nil {
+	if s := n.env.opts.Store; s != nil {
 		// Another controller may have the node by now, if this one was paused or lost its connection.
 		if err := s.MayWork(id); err != nil {
 			return httpboot.Answer{Kind: httpboot.Wait, Node: id, Reason: err.Error()}
@@ -111,12 +121,12 @@ func (n *node) direct(r httpboot.Request) httpboot.Answer {
 	}
 	args, err := n.argsFor(r)
 	if err != nil {
-		n.refuse(err.Error())
+		n.trace.refuse(err.Error())
 		return local(id, err.Error())
 	}
 	install := httpboot.Answer{
-		Kind: httpboot.Install, Node: id, Schematic: n.SchematicID, Version: n.TalosVersion, Args: installArgs(args, n.c.opts.Kexec || n.bootedOver), SecureBoot: n.SecureBoot,
-		ConfigToken: n.currentToken(), Reason: "it is armed: " + record.State,
+		Kind: httpboot.Install, Node: id, Schematic: n.SchematicID, Version: n.TalosVersion, Args: installArgs(args, n.env.opts.Kexec || n.bootedOver), SecureBoot: n.SecureBoot,
+		ConfigToken: n.trace.currentToken(), Reason: "it is armed: " + record.State,
 	}
 	stage := stageOf(r)
 	switch n.wipeForRequest(r.Head) {
@@ -127,8 +137,8 @@ func (n *node) direct(r httpboot.Request) httpboot.Answer {
 	case wipeIdle, wipeLoaded:
 	}
 	if !r.Head { // a HEAD request is no boot
-		n.c.noteAddress(r.Source, n)
-		n.noteStage(stage, r.Source)
+		n.env.active.noteAddress(r.Source, n)
+		n.trace.noteStage(stage, r.Source)
 	}
 	return install
 }
@@ -142,24 +152,10 @@ func (n *node) armed() bool {
 
 // noteConflict notes for all armed nodes of a conflict why a machine got no install script. It may
 // be theirs.
-func (c *Controller) noteConflict(verdict identity.Verdict) {
+func (d *director) noteConflict(verdict identity.Verdict) {
 	for _, name := range verdict.Names {
-		if n := c.lookup(name); n != nil && (n.armed() || awaitsCaller(n.snapshot())) {
-			n.refuse(verdict.Reason)
+		if n := d.env.active.lookup(name); n != nil && (n.armed() || awaitsCaller(n.snapshot())) {
+			n.trace.refuse(verdict.Reason)
 		}
 	}
-}
-
-// noteAddress notes which node sent a request from an address. Downloads do not name the node, so
-// the address identifies it.
-func (c *Controller) noteAddress(source netip.Addr, n *node) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.sources[source] = n
-}
-
-func (c *Controller) bySource(source netip.Addr) *node {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.sources[source]
 }

@@ -40,15 +40,20 @@ func atWork(t *testing.T, state State, at step) *Controller {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.fleet.Learn("a/node-1", board1)
-	c.fleet.Learn("a/node-2", board2)
+	c.env.fleet.Learn("a/node-1", board1)
+	c.env.fleet.Learn("a/node-2", board2)
 	for _, n := range nodes[:2] {
-		c.nodes[n.ID()] = &node{
-			Node: n, c: c, run: &run{}, args: "args-of-" + n.Name, notify: make(chan struct{}, 1),
+		c.env.active.nodes[n.ID()] = &node{
+			Node: n, env: c.env, run: &run{}, args: "args-of-" + n.Name, trace: newBootTrace(),
 			record: store.Node{Cluster: "a", Name: n.Name, State: string(state), Step: string(at)},
 		}
 	}
 	return c
+}
+
+// pipelineOf returns new phases for a node of the controller.
+func pipelineOf(c *Controller, id string) *pipeline {
+	return newPipeline(c.env.active.lookup(id), PlanNode{}, c.gate, c.proofs)
 }
 
 func ask(facts identity.Facts) httpboot.Request {
@@ -131,7 +136,7 @@ func TestANodeIsSentToItsDiskInItsOwnWay(t *testing.T) {
 	if a := c.Direct(t.Context(), ask(board3)); a.Kind != httpboot.LocalBoot || a.LocalBoot != "sanboot" {
 		t.Errorf("without a run: %+v", a)
 	}
-	c.nodes["a/node-3"] = &node{Node: nodes[0], c: c, record: store.Node{State: string(Maintenance)}}
+	c.env.active.nodes["a/node-3"] = &node{Node: nodes[0], env: c.env, record: store.Node{State: string(Maintenance)}}
 	if a := c.Direct(t.Context(), ask(board3)); a.Kind != httpboot.LocalBoot || a.LocalBoot != "sanboot" {
 		t.Errorf("after its run: %+v", a)
 	}
@@ -146,7 +151,7 @@ func TestI4AHeadRequestIsNoBoot(t *testing.T) {
 	if a := c.Direct(t.Context(), head); a.Kind != httpboot.Install {
 		t.Errorf("answer %+v, want what a GET would get", a)
 	}
-	if stage := c.nodes["a/node-1"].observed().stage; stage != stageNone {
+	if stage := c.env.active.nodes["a/node-1"].trace.observed().stage; stage != stageNone {
 		t.Errorf("stage %q after a HEAD, want none", stage)
 	}
 }
@@ -182,7 +187,7 @@ func TestI5WhatConfirmsANode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := atWork(t, Booting, stepNone)
-			miss := c.confirm(c.nodes["a/node-1"].Node, tc.observed)
+			miss := c.env.confirm(c.env.active.nodes["a/node-1"].Node, tc.observed)
 			if (tc.miss == "") != (miss == "") || !strings.Contains(miss, tc.miss) {
 				t.Errorf("got %q, want %q in it (empty: confirmed)", miss, tc.miss)
 			}
@@ -194,7 +199,7 @@ func TestI5WhatConfirmsANode(t *testing.T) {
 func TestI4RequestsOfTheNodeTellItsBootStage(t *testing.T) {
 	t.Parallel()
 	c := atWork(t, PowerCycled, stepNone)
-	n, source := c.nodes["a/node-1"], netip.MustParseAddr("10.0.0.77")
+	n, source := c.env.active.nodes["a/node-1"], netip.MustParseAddr("10.0.0.77")
 	file := func(name string, sent int64) httpboot.Transfer {
 		return httpboot.Transfer{Source: source, Name: name, Method: "GET", Bytes: sent, Size: 100}
 	}
@@ -213,11 +218,11 @@ func TestI4RequestsOfTheNodeTellItsBootStage(t *testing.T) {
 		{"a late lease", func() { c.ObserveLease(dhcp.Lease{MAC: board1.MACs[0], IP: source, Class: dhcp.ClassIPXE}) }, stageInitramfs},
 	} {
 		s.do()
-		if got := n.observed().stage; got != s.want {
+		if got := n.trace.observed().stage; got != s.want {
 			t.Errorf("after %s: stage %q, want %q", s.what, got, s.want)
 		}
 	}
-	if other := c.nodes["a/node-2"].observed().stage; other != stageNone {
+	if other := c.env.active.nodes["a/node-2"].trace.observed().stage; other != stageNone {
 		t.Errorf("its neighbour moved to %q", other)
 	}
 }
@@ -263,8 +268,8 @@ func TestAMachineWhoseRunWasCutShortWaitsForIt(t *testing.T) {
 				}
 			}
 			c := atWork(t, Pending, stepNone)
-			c.opts.Store = state
-			clear(c.nodes)
+			c.env.opts.Store = state
+			clear(c.env.active.nodes)
 			request := ask(board2)
 			request.Waits = tt.waits
 			if answer := c.Direct(t.Context(), request); answer.Kind != tt.want {

@@ -34,8 +34,8 @@ func mayRunPods(m *observation.Machine) bool {
 }
 
 // owesDrain reports whether the node must be drained before it is taken away.
-func (n *node) owesDrain(m *observation.Machine) bool {
-	return mayRunPods(m) && !n.guards.drained && !n.guards.idle && !slices.Contains(n.run.approval().Accepted, approval.NoDrain)
+func (sg *serviceGuards) owesDrain(m *observation.Machine) bool {
+	return mayRunPods(m) && !sg.drained && !sg.idle && !slices.Contains(sg.node.run.approval().Accepted, approval.NoDrain)
 }
 
 // evictsBarePods reports whether a flag allows that, or the inventory has allowed it at the approval and still does.
@@ -45,8 +45,10 @@ func evictsBarePods(approved approval.Plan, g reinstall.Guards) bool {
 }
 
 // survey asks the cluster about the node.
-func (n *node) survey(ctx context.Context, m *observation.Machine) (g reinstall.Guards, cluster reinstall.Cluster, s reinstall.Standing, err error) {
-	if g, err = n.c.guardsOf(ctx, n.run.Run); err != nil {
+func (sg *serviceGuards) survey(ctx context.Context, m *observation.Machine) (g reinstall.Guards, cluster reinstall.Cluster, s reinstall.Standing, err error) {
+	n := sg.node
+
+	if g, err = n.env.guardsOf(ctx, n.run.Run); err != nil {
 		return g, nil, s, err
 	}
 	if cluster, err = g.Connect(ctx, evictsBarePods(n.run.approval(), g)); err != nil {
@@ -70,19 +72,21 @@ func (n *node) survey(ctx context.Context, m *observation.Machine) (g reinstall.
 }
 
 // drain cordons and drains the node, after the preflight of its wipe has passed (I12).
-func (n *node) drain(ctx context.Context, m *observation.Machine) error {
-	if !n.owesDrain(m) {
+func (idn *identification) drain(ctx context.Context, m *observation.Machine) error {
+	n := idn.node
+
+	if !idn.guards.owesDrain(m) {
 		return nil
 	}
-	_, err := n.preflight(ctx, preflight.Reinstall)
-	if n.closeBMC(ctx); err != nil {
+	_, err := idn.permits.preflight(ctx, preflight.Reinstall)
+	if idn.bmc.close(ctx); err != nil {
 		return err
 	}
-	g, cluster, standing, err := n.survey(ctx, m)
+	g, cluster, standing, err := idn.guards.survey(ctx, m)
 	if err == nil {
-		err = n.authorize(preflight.Reinstall, nil, askGuards(ctx, g).with(standing, 0))
+		err = idn.permits.authorize(preflight.Reinstall, nil, askGuards(ctx, g).with(standing, 0))
 	}
-	if n.guards.idle = standing.Node == ""; err != nil || n.guards.idle {
+	if idn.guards.idle = standing.Node == ""; err != nil || idn.guards.idle {
 		return err
 	}
 	t := g.Timeouts
@@ -93,8 +97,8 @@ func (n *node) drain(ctx context.Context, m *observation.Machine) error {
 			return n.run.away.has(func(other *node) bool { return other != n && isReinstalling(other) })
 		},
 	}
-	err = n.evict(ctx, object, cmp.Or(n.run.drainTimeout, t.Drain))
-	if n.guards.drained = err == nil; err == nil || lifecycle.IsStoreError(err) {
+	err = idn.guards.evict(ctx, object, cmp.Or(n.run.drainTimeout, t.Drain))
+	if idn.guards.drained = err == nil; err == nil || lifecycle.IsStoreError(err) {
 		return err
 	}
 	if errors.Is(err, errHeldInDrain) {
@@ -106,12 +110,14 @@ func (n *node) drain(ctx context.Context, m *observation.Machine) error {
 	}
 }
 
-func (n *node) evict(ctx context.Context, object guard.Node, timeout time.Duration) error {
+func (sg *serviceGuards) evict(ctx context.Context, object guard.Node, timeout time.Duration) error {
+	n := sg.node
+
 	if err := (workloadGuard{n}).recordBaseline(ctx, object); err != nil {
 		return err
 	}
 	cordon := record.Cordon{Site: n.run.Site, Object: object.Name, Node: n.Name}
-	err := stateFailure(n.c.registry().Update(n.Cluster, func(c *record.Cluster) { c.Cordons = append(withoutCordon(c.Cordons, cordon), cordon) }))
+	err := stateFailure(n.env.registry().Update(n.Cluster, func(c *record.Cluster) { c.Cordons = append(withoutCordon(c.Cordons, cordon), cordon) }))
 	if err != nil {
 		return err
 	}
@@ -127,13 +133,13 @@ func (n *node) evict(ctx context.Context, object guard.Node, timeout time.Durati
 	}
 	var message string
 	evict := func(ctx context.Context) (err error) {
-		message, err = object.Drain(ctx, timeout, n.tell, func(line string) { n.c.opts.Log.Info(line, "node", n.ID()) })
+		message, err = object.Drain(ctx, timeout, n.tell, func(line string) { n.env.opts.Log.Info(line, "node", n.ID()) })
 		return err
 	}
 	// A budget may delay evictions for minutes, and a hold must stop them.
 	machine := n.machine
 	stopped, err := await.Unless(ctx, evict, object.Poll, object.Poll, func(context.Context) bool {
-		hold, _ := machine.Held(n.c.opts.Store) // the next write reports an error of the state
+		hold, _ := machine.Held(n.env.opts.Store) // the next write reports an error of the state
 		return hold != nil
 	})
 	if stopped {
@@ -151,19 +157,21 @@ func withoutCordon(cordons []record.Cordon, gone record.Cordon) []record.Cordon 
 
 // uncordon removes the node's cordon. After an interruption, a node that was taken down and is not wiped yet keeps it for
 // the run that continues, because its old installation may come back.
-func (n *node) uncordon(ctx context.Context) {
-	if n.c.opts.Store.MayWork(n.ID()) != nil {
+func (sg *serviceGuards) uncordon(ctx context.Context) {
+	n := sg.node
+
+	if n.env.opts.Store.MayWork(n.ID()) != nil {
 		return
 	}
 	patient := ctx.Err() == nil
-	if !patient && !n.Ended() && n.State().Rank() < Maintenance.Rank() && (n.down() || n.leavesEtcd()) {
-		if n.guards.drained {
-			n.c.opts.Log.Warn("the node stays cordoned until its reinstallation is continued", "node", n.ID())
+	if !patient && !n.Ended() && n.State().Rank() < Maintenance.Rank() && (sg.down() || sg.leavesEtcd()) {
+		if sg.drained {
+			n.env.opts.Log.Warn("the node stays cordoned until its reinstallation is continued", "node", n.ID())
 		}
 		return
 	}
-	if err := n.c.uncordon(ctx, n.run, patient, func(node string) bool { return node == n.Name }); err != nil {
-		n.c.opts.Log.Warn("the node stays cordoned until the end of this run, or of the next one", "node", n.ID(), "error", err)
+	if err := n.env.uncordon(ctx, n.run, patient, func(node string) bool { return node == n.Name }); err != nil {
+		n.env.opts.Log.Warn("the node stays cordoned until the end of this run, or of the next one", "node", n.ID(), "error", err)
 	}
 }
 
@@ -179,31 +187,31 @@ func (c *Controller) endCordons(ctx context.Context, r *run, plan Plan) error {
 			left = append(left, p.Node)
 		}
 	}
-	err = c.uncordon(ctx, r, false, func(node string) bool { return !slices.Contains(left, node) })
+	err = c.env.uncordon(ctx, r, false, func(node string) bool { return !slices.Contains(left, node) })
 	if err != nil && !r.reinstalls {
-		c.opts.Log.Warn("a cordon from an earlier run remains", "cluster", r.Cluster, "error", err)
+		c.env.opts.Log.Warn("a cordon from an earlier run remains", "cluster", r.Cluster, "error", err)
 		return nil
 	}
 	return err
 }
 
 // uncordon removes the cordons of the nodes that are due. Unless patient, it tries once.
-func (c *Controller) uncordon(ctx context.Context, r *run, patient bool, due func(node string) bool) error {
-	if c.current().Guards == nil {
+func (env *environment) uncordon(ctx context.Context, r *run, patient bool, due func(node string) bool) error {
+	if env.current().Guards == nil {
 		return nil
 	}
 	// Every node of a run comes here, and finding the record costs as much as the fleet is large.
-	if all, err := c.opts.Store.Clusters(); err != nil || !slices.ContainsFunc(all, func(c record.Cluster) bool { return len(c.Cordons) > 0 }) {
+	if all, err := env.opts.Store.Clusters(); err != nil || !slices.ContainsFunc(all, func(c record.Cluster) bool { return len(c.Cordons) > 0 }) {
 		return err
 	}
-	cluster, failures := c.registry().Find(r.Cluster)
+	cluster, failures := env.registry().Find(r.Cluster)
 	for _, cordon := range cluster.Cordons {
 		if cordon.Site != r.Site || !due(cordon.Node) {
 			continue
 		}
-		err := c.uncordonObject(ctx, r, cordon.Object, patient)
+		err := env.uncordonObject(ctx, r, cordon.Object, patient)
 		if err == nil {
-			_, err = c.opts.Store.UpdateCluster(cluster.ID, func(c *record.Cluster) { c.Cordons = withoutCordon(c.Cordons, cordon) })
+			_, err = env.opts.Store.UpdateCluster(cluster.ID, func(c *record.Cluster) { c.Cordons = withoutCordon(c.Cordons, cordon) })
 		}
 		if err != nil {
 			uncordon := wording.InlineCommand("kubectl", "uncordon", cordon.Object)
@@ -214,9 +222,9 @@ func (c *Controller) uncordon(ctx context.Context, r *run, patient bool, due fun
 }
 
 // uncordonObject connects anew for each attempt, because the node may have been the one that served the API.
-func (c *Controller) uncordonObject(ctx context.Context, r *run, name string, patient bool) error {
+func (env *environment) uncordonObject(ctx context.Context, r *run, name string, patient bool) error {
 	lasting := context.WithoutCancel(ctx)
-	g, err := c.guardsOf(lasting, r.Run)
+	g, err := env.guardsOf(lasting, r.Run)
 	if err != nil {
 		return err
 	}
@@ -233,7 +241,7 @@ func (c *Controller) uncordonObject(ctx context.Context, r *run, name string, pa
 		return err
 	}
 	deadline := time.Now().Add(g.Timeouts.Gate)
-	if err := c.announce(r, store.Event{State: string(Pending), Message: "waiting: " + err.Error() + guard.Until(deadline)}); err != nil {
+	if err := env.announce(r, store.Event{State: string(Pending), Message: "waiting: " + err.Error() + guard.Until(deadline)}); err != nil {
 		return err
 	}
 	return guard.Retry(ctx, deadline, g.Timeouts.Poll, try)

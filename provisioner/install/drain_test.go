@@ -215,7 +215,7 @@ func TestAHeldNodeKeepsTheCordonOfAKilledReinstallation(t *testing.T) {
 		g.close()
 
 		c, r.Reinstall = g.start(), nil
-		if err := machines.Hold(c.opts.Store, g.nodes[1], store.Hold{Reason: "repair", By: "me", Since: time.Now()}); err != nil {
+		if err := machines.Hold(c.env.opts.Store, g.nodes[1], store.Hold{Reason: "repair", By: "me", Since: time.Now()}); err != nil {
 			t.Fatal(err)
 		}
 
@@ -283,7 +283,7 @@ func TestI11AHoldStopsTheBlockedDrainOfAReinstallation(t *testing.T) {
 		r, c := g.reinstall(1), g.start()
 		g.at("draining", func() {
 			time.AfterFunc(time.Minute, func() {
-				if err := machines.Hold(c.opts.Store, g.nodes[1], store.Hold{Reason: "a job must finish", By: "me", Since: time.Now()}); err != nil {
+				if err := machines.Hold(c.env.opts.Store, g.nodes[1], store.Hold{Reason: "a job must finish", By: "me", Since: time.Now()}); err != nil {
 					t.Error(err)
 				}
 			})

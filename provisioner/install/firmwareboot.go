@@ -31,15 +31,17 @@ func installArgs(args string, kexec bool) string {
 }
 
 // beginInstalling describes the installation that a node in maintenance is about to get.
-func beginInstalling(ctx context.Context, n *node, disk talos.Disk, all []talos.Disk) *record.Installing {
-	cmdline := n.c.opts.Prober.Probe(ctx, n.host()).Cmdline
+func (cf *configuration) beginInstalling(ctx context.Context, disk talos.Disk, all []talos.Disk) *record.Installing {
+	n := cf.node
+
+	cmdline := n.env.opts.Prober.Probe(ctx, n.host()).Cmdline
 	disabled := slices.Contains(strings.Fields(cmdline), noKexecArg)
 	if cmdline == "" { // before Talos 1.11
 		disabled = takesArguments(n.Node)
 	}
 	return &record.Installing{
 		Disk: describeDisk(disk, all), OtherBootDisks: describeDisks(findOtherBootDisks(disk, all), all),
-		MayKexec: !disabled && !disk.System && !n.c.opts.Kexec,
+		MayKexec: !disabled && !disk.System && !n.env.opts.Kexec,
 	}
 }
 
@@ -119,30 +121,34 @@ func stateOnDisk(m *observation.Machine) State {
 
 // proveFirmwareBoot reboots an installed node that may have come up by kexec, as from virtual media. It reports whether the
 // node is through.
-func proveFirmwareBoot(ctx context.Context, n *node, host string, running talos.Running) (through bool, err error) {
+func (db *diskBoot) proveFirmwareBoot(ctx context.Context, host string, running talos.Running) (through bool, err error) {
+	n := db.node
+
 	i := n.installing
 	if i == nil || !i.MayKexec {
 		return true, nil
 	}
 	rebooted := i.RebootedFrom != "" && running.BootID != "" && running.BootID != i.RebootedFrom
-	if rebooted || running.Container || n.c.opts.Kexec {
+	if rebooted || running.Container || n.env.opts.Kexec {
 		i.MayKexec = false
 		return true, nil
 	}
 	// It may join etcd at any moment, and a second member that never returns would end the quorum (I13).
 	joinsEtcd := n.config.ControlPlane() && n.run.approval().Etcd == nil
 	if joinsEtcd || running.BootID == "" || mayHaveWorked(ctx, n.admin, host, running) {
-		return true, warnOfUnprovenBoot(n)
+		return true, db.warnOfUnprovenBoot()
 	}
-	return false, rebootNewNode(ctx, n, host, running, "rebooting it, to verify that its firmware boots the installation")
+	return false, db.rebootNewNode(ctx, host, running, "rebooting it, to verify that its firmware boots the installation")
 }
 
 // rebootNewNode reboots a node that has never been Ready.
-func rebootNewNode(ctx context.Context, n *node, host string, running talos.Running, message string) error {
-	if err := n.leaveNetworkBoot(ctx); err != nil {
+func (db *diskBoot) rebootNewNode(ctx context.Context, host string, running talos.Running, message string) error {
+	n := db.node
+
+	if err := db.bmc.leaveNetworkBoot(ctx); err != nil {
 		return err
 	}
-	if err := permitChange(ctx, n); err != nil {
+	if err := db.permits.permitChange(ctx); err != nil {
 		return err
 	}
 	n.installing.RebootedFrom = running.BootID
@@ -150,20 +156,22 @@ func rebootNewNode(ctx context.Context, n *node, host string, running talos.Runn
 		return err
 	}
 	mode := talos.RebootPowercycle
-	if n.c.opts.Kexec {
+	if n.env.opts.Kexec {
 		mode = talos.RebootDefault
 	}
 	err := n.admin.Reboot(ctx, host, mode)
 	if err != nil && !errors.Is(err, talos.ErrOutcomeUnknown) {
 		return failed(CauseTalos, "reboot it: %w", err)
 	}
-	n.endingBoot = running.BootID
-	n.noteSighting(sighting{what: "it was told to reboot"})
+	db.endingBoot = running.BootID
+	db.noteSighting(sighting{what: "it was told to reboot"})
 	return nil
 }
 
 // warnOfUnprovenBoot is for a node that cannot be rebooted safely.
-func warnOfUnprovenBoot(n *node) error {
+func (db *diskBoot) warnOfUnprovenBoot() error {
+	n := db.node
+
 	warning := fmt.Sprintf("it is not verified that its firmware boots it: check that with %s", advice.Reboot.Of(n.Cluster, n.Name).With("--powercycle").Inline())
 	n.amend(func(r *store.Node) { r.Warnings = slices.Concat(r.Warnings, []string{warning}) })
 	return n.tell(warning)

@@ -39,7 +39,7 @@ func timeToReady(t *testing.T, size int, kexec bool) (f fleetTime) {
 				return
 			}
 			if powered++; powered == size {
-				slowest = s.byHost[s.c.lookup("a/"+e.Node).IP]
+				slowest = s.byHost[s.c.env.active.lookup("a/"+e.Node).IP]
 				slowest.locked(func() { slowest.post = 10 * time.Minute })
 			}
 		}

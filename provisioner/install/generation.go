@@ -1,6 +1,7 @@
 package install
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/talos-provision/provision/inventory"
@@ -9,30 +10,26 @@ import (
 // SetInventory replaces the inventory. Nodes of a run keep the values of their plan until the run
 // ends, because a person has confirmed these.
 func (c *Controller) SetInventory(next Inventory) {
-	c.mu.Lock()
-	c.inventory = next
-	c.diskOrigins = adaptConfigs(next.Configs)
-	for id := range c.configs {
-		if c.nodes[id] == nil {
-			delete(c.configs, id)
-		}
-	}
-	c.mu.Unlock()
-	c.refreshFleet()
+	c.env.setInventory(next)
+	c.env.refreshFleet()
+}
+
+func (env *environment) setInventory(next Inventory) {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+
+	env.inventory = next
+	env.diskOrigins = adaptConfigs(next.Configs)
+	maps.DeleteFunc(env.configs, func(id string, _ renderedConfig) bool { return env.active.lookup(id) == nil })
 }
 
 // refreshFleet updates the fleet with the present inventory. Nodes of runs keep the values of their
 // plan.
-func (c *Controller) refreshFleet() {
-	c.refreshing.Lock()
-	defer c.refreshing.Unlock()
-	c.mu.Lock()
-	nodes := slices.Clone(c.inventory.Nodes)
-	planned := make(map[string]*node, len(c.nodes))
-	for id, n := range c.nodes {
-		planned[id] = n
-	}
-	c.mu.Unlock()
+func (env *environment) refreshFleet() {
+	env.refreshing.Lock()
+	defer env.refreshing.Unlock()
+	nodes := slices.Clone(env.current().Nodes)
+	planned := env.active.list()
 	for i, n := range nodes {
 		if p := planned[n.ID()]; p != nil {
 			nodes[i] = p.Node
@@ -42,14 +39,14 @@ func (c *Controller) refreshFleet() {
 	for _, n := range planned {
 		nodes = append(nodes, n.Node)
 	}
-	c.fleet.Replace(nodes)
+	env.fleet.Replace(nodes)
 }
 
 // current returns the present inventory.
-func (c *Controller) current() Inventory {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.inventory
+func (env *environment) current() Inventory {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	return env.inventory
 }
 
 // of returns all nodes of a cluster.
@@ -81,12 +78,12 @@ func (i Inventory) installs(n inventory.Node) bool {
 
 // forgetConfigs makes the machine configs of some nodes again when they are needed. Nodes of a run
 // keep theirs.
-func (c *Controller) forgetConfigs(nodes []inventory.Node) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (env *environment) forgetConfigs(nodes []inventory.Node) {
+	env.mu.Lock()
+	defer env.mu.Unlock()
 	for _, n := range nodes {
-		if c.nodes[n.ID()] == nil {
-			delete(c.configs, n.ID())
+		if env.active.lookup(n.ID()) == nil {
+			delete(env.configs, n.ID())
 		}
 	}
 }

@@ -131,15 +131,15 @@ func TestTheMachineConfigOfANodeInARunIsNotMadeAnew(t *testing.T) {
 	}
 	c := atWork(t, Booting, stepNone)
 	var old, fresh atomic.Int32
-	nodes := c.current().Nodes
+	nodes := c.env.current().Nodes
 	c.SetInventory(Inventory{Nodes: nodes, Configs: rendering{config, &old}})
 	for _, n := range nodes {
-		_, _, _ = c.configOf(n)
+		_, _, _ = c.env.configOf(n)
 	}
 	c.SetInventory(Inventory{Nodes: nodes, Configs: rendering{machineconfig.Config{}, &fresh}})
 	for _, n := range nodes {
-		got, _, _ := c.configOf(n)
-		if inRun := c.nodes[n.ID()] != nil; (got.Digest() == config.Digest()) != inRun {
+		got, _, _ := c.env.configOf(n)
+		if inRun := c.env.active.nodes[n.ID()] != nil; (got.Digest() == config.Digest()) != inRun {
 			t.Errorf("%s, which is in a run: %t, has the config of the old generation: %t", n.Name, inRun, !inRun)
 		}
 	}

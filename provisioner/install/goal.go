@@ -72,11 +72,11 @@ func (g Goal) needsAccess() bool { return g == UntilInstalled || g == UntilReady
 // goalOf returns the goal of a node and its machine config, if the goal needs one. The goal of the
 // request may be empty. If something is missing for the goal, goalOf returns a failure, before any
 // machine is touched.
-func (c *Controller) goalOf(n inventory.Node, goal Goal) (Goal, machineconfig.Config, *Failure) {
+func (pl *planner) goalOf(n inventory.Node, goal Goal) (Goal, machineconfig.Config, *Failure) {
 	if goal == UntilMaintenance {
 		return goal, machineconfig.Config{}, nil
 	}
-	config, has, err := c.configOf(n)
+	config, has, err := pl.env.configOf(n)
 	switch {
 	case err != nil:
 		return "", config, failed(CauseMachineConfig, "%w", err)
@@ -96,7 +96,7 @@ func (c *Controller) goalOf(n inventory.Node, goal Goal) (Goal, machineconfig.Co
 	if !goal.needsAccess() {
 		return goal, config, nil
 	}
-	admin, err := c.access(n)
+	admin, err := pl.env.access(n)
 	switch {
 	case err != nil:
 		return "", config, failed(CauseWrongPKI, "%w", err)

@@ -16,30 +16,30 @@ import (
 )
 
 // judgeGuards names the guards in the plan, and holds the working nodes that one of them refuses.
-func (c *Controller) judgeGuards(ctx context.Context, plan *Plan, known *machines.Known) {
+func (pl *planner) judgeGuards(ctx context.Context, plan *Plan, known *machines.Known) {
 	var working []*PlanNode
 	for i, p := range plan.Nodes {
 		if p.Action == ActionInstall && p.works() {
 			working = append(working, &plan.Nodes[i])
 		}
 	}
-	if c.current().Guards == nil || !slices.ContainsFunc(plan.Nodes, PlanNode.works) {
+	if pl.env.current().Guards == nil || !slices.ContainsFunc(plan.Nodes, PlanNode.works) {
 		return
 	}
-	if err := c.judgeWorking(ctx, plan, known, working); err != nil {
+	if err := pl.judgeWorking(ctx, plan, known, working); err != nil {
 		for _, p := range working {
 			*p = p.refuse(classify(err))
 		}
 	}
 }
 
-func (c *Controller) judgeWorking(ctx context.Context, plan *Plan, known *machines.Known, working []*PlanNode) error {
-	g, err := c.guardsOf(ctx, plan.storedRun())
+func (pl *planner) judgeWorking(ctx context.Context, plan *Plan, known *machines.Known, working []*PlanNode) error {
+	g, err := pl.env.guardsOf(ctx, plan.storedRun())
 	if err != nil {
 		return err
 	}
 	plan.granted = g.Granted
-	approved, err := c.wouldApprove(*plan, known)
+	approved, err := pl.wouldApprove(*plan, known)
 	if err != nil {
 		return err
 	}
@@ -70,10 +70,10 @@ func (c *Controller) judgeWorking(ctx context.Context, plan *Plan, known *machin
 }
 
 // wouldApprove returns what a run of the plan would store as its approval.
-func (c *Controller) wouldApprove(plan Plan, known *machines.Known) (approval.Plan, error) {
+func (pl *planner) wouldApprove(plan Plan, known *machines.Known) (approval.Plan, error) {
 	var before *approval.Plan
 	if plan.Resumes != "" {
-		unfinished, _, err := c.opts.Store.UnfinishedRun(plan.Cluster, c.opts.Site)
+		unfinished, _, err := pl.env.opts.Store.UnfinishedRun(plan.Cluster, pl.env.opts.Site)
 		if err != nil {
 			return approval.Plan{}, err
 		}

@@ -29,8 +29,8 @@ const checksLast = time.Minute
 const checkPolls = 5
 
 // guardsOf returns the guards of a run's cluster in the newest inventory. It must have any.
-func (c *Controller) guardsOf(ctx context.Context, r store.Run) (reinstall.Guards, error) {
-	g, err := c.current().Guards(ctx, reinstall.Query{Cluster: r.Cluster, Run: r.ID, Reload: !r.Daemon})
+func (env *environment) guardsOf(ctx context.Context, r store.Run) (reinstall.Guards, error) {
+	g, err := env.current().Guards(ctx, reinstall.Query{Cluster: r.Cluster, Run: r.ID, Reload: !r.Daemon})
 	if err != nil {
 		return g, held(CauseGuard, "read the checks and hooks of %s: %w", r.Cluster, err)
 	}
@@ -46,7 +46,7 @@ type verdict struct {
 	hints     []string
 }
 
-// askGuards looks at the windows, and runs the checks if any nodes are given.
+// ask looks at the windows, and runs the checks if any nodes are given.
 func askGuards(ctx context.Context, g reinstall.Guards, nodes ...string) (v verdict) {
 	if open, opens := g.Windows.At(time.Now()); !open {
 		v.Closed = "no maintenance window is open: the next one opens at " + opens.Format(time.RFC3339)
@@ -114,8 +114,10 @@ func (p PlanNode) works() bool {
 	return p.Reinstall && (p.Action == ActionInstall && p.configured != nil || p.Action == ActionResume && (p.configured != nil || p.record.FormerSystem != ""))
 }
 
-// guarded is a node's part in the guards. Only its own goroutine uses it.
-type guarded struct {
+// serviceGuards takes a working node out of service, and gives it back. Only the node's goroutine uses it.
+type serviceGuards struct {
+	node *node
+
 	// works is as in the plan. anew means that it was found working, and this process has not switched it off since.
 	works, anew bool
 	// hooked means that this process has run its hooks, and checked is when its checks passed.
@@ -128,58 +130,66 @@ type guarded struct {
 }
 
 // noteOff notes that the run has switched the node off, or restarted it.
-func (n *node) noteOff() {
-	n.begun, n.guards.anew, n.guards.idle, n.guards.sentBack = true, false, false, false
+func (sg *serviceGuards) noteOff() {
+	sg.node.begun, sg.anew, sg.idle, sg.sentBack = true, false, false, false
 }
 
 // down reports whether the run has taken the node down. It must go on then, or the machine would stay off, or empty.
-func (n *node) down() bool { return n.begun && !n.guards.anew }
+func (sg *serviceGuards) down() bool { return sg.node.begun && !sg.anew }
 
 // awaitsGuards reports whether the node must pass the guards in its turn.
-func (n *node) awaitsGuards() bool { return n.guards.works && !n.down() && n.c.current().Guards != nil }
+func (sg *serviceGuards) awaitsGuards() bool {
+	return sg.works && !sg.down() && sg.node.env.current().Guards != nil
+}
 
 // leavesEtcd reports whether the node may have been removed from etcd already.
-func (n *node) leavesEtcd() bool {
+func (sg *serviceGuards) leavesEtcd() bool {
+	n := sg.node
+
 	return n.mustLeaveEtcd() && n.State() == Armed && step(n.snapshot().Step) != stepNone
 }
 
 // needsGuards reports whether a step would take a working node away. One that has left etcd must go on.
-func (n *node) needsGuards(m *observation.Machine, action preflight.Action) bool {
-	leftEtcd := n.leavesEtcd() && m.Etcd.Member == observation.No
-	return action == preflight.Reinstall && m.RunsConfig() && !n.down() && !leftEtcd && !n.beforeEtcd && n.c.current().Guards != nil
+func (sg *serviceGuards) needsGuards(m *observation.Machine, action preflight.Action) bool {
+	leftEtcd := sg.leavesEtcd() && m.Etcd.Member == observation.No
+	return action == preflight.Reinstall && m.RunsConfig() && !sg.down() && !leftEtcd && !sg.node.beforeEtcd && sg.node.env.current().Guards != nil
 }
 
-// askGuards returns what the guards say about a step now. As in a rollout, the checks are not repeated after the drain,
+// ask returns what the guards say about a step now. As in a rollout, the checks are not repeated after the drain,
 // which may fail them on purpose.
-func (n *node) askGuards(ctx context.Context, m *observation.Machine, action preflight.Action) (verdict, error) {
-	if !n.needsGuards(m, action) {
+func (sg *serviceGuards) ask(ctx context.Context, m *observation.Machine, action preflight.Action) (verdict, error) {
+	n := sg.node
+
+	if !sg.needsGuards(m, action) {
 		return verdict{}, nil
 	}
-	g, err := n.c.guardsOf(ctx, n.run.Run)
+	g, err := n.env.guardsOf(ctx, n.run.Run)
 	if err != nil {
 		return verdict{}, err
 	}
-	if n.guards.drained || time.Since(n.guards.checked) < checksLast {
+	if sg.drained || time.Since(sg.checked) < checksLast {
 		return askGuards(ctx, g), nil
 	}
 	return askGuards(ctx, g, n.Name), ctx.Err()
 }
 
 // passGuards waits until the cluster is healthy and the user's checks pass. Then it runs the hooks, and drains the node.
-func (n *node) passGuards(ctx context.Context) error {
-	if !n.awaitsGuards() {
+func (idn *identification) passGuards(ctx context.Context) error {
+	n := idn.node
+
+	if !idn.guards.awaitsGuards() {
 		return nil
 	}
 	var m *observation.Machine
 	var v verdict
 	_, err := guard.Wait{
-		Since: time.Now(), Poll: checkPolls * n.c.opts.PollInterval, Tell: n.tell,
+		Since: time.Now(), Poll: checkPolls * n.env.opts.PollInterval, Tell: n.tell,
 		OthersAway: func() bool { return n.run.away.othersThan(n) },
 		Look: func(ctx context.Context) (_ []guard.Obstacle, err error) {
-			if m, v, err = n.lookAtGuards(ctx); err != nil {
+			if m, v, err = idn.guards.lookAtGuards(ctx); err != nil {
 				return nil, err
 			}
-			refusal := n.refusal(preflight.Reinstall, nil, v.Now)
+			refusal := idn.permits.refusal(preflight.Reinstall, nil, v.Now)
 			if refusal == nil || refusal.Code != approval.CodeCheck && refusal.Code != approval.CodeUnhealthy {
 				return nil, nil
 			}
@@ -189,27 +199,27 @@ func (n *node) passGuards(ctx context.Context) error {
 	if err != nil || !m.RunsConfig() {
 		return err
 	}
-	if err := n.authorize(preflight.Reinstall, nil, v); err != nil {
+	if err := idn.permits.authorize(preflight.Reinstall, nil, v); err != nil {
 		return err
 	}
-	if err := n.beginHooks(ctx); err != nil {
+	if err := idn.guards.beginHooks(ctx); err != nil {
 		return err
 	}
-	return n.drain(ctx, m)
+	return idn.drain(ctx, m)
 }
 
 // lookAtGuards asks all guards once.
-func (n *node) lookAtGuards(ctx context.Context) (m *observation.Machine, v verdict, err error) {
-	if err := n.mayPower(ctx); err != nil {
+func (sg *serviceGuards) lookAtGuards(ctx context.Context) (m *observation.Machine, v verdict, err error) {
+	if err := sg.node.mayPower(ctx); err != nil {
 		return nil, v, err
 	}
-	if m, err = n.observe(ctx, observation.Target{}); err != nil {
+	if m, err = sg.node.observe(ctx, observation.Target{}); err != nil {
 		return nil, v, err
 	}
-	if v, err = n.askGuards(ctx, m, preflight.Reinstall); err != nil || !n.owesDrain(m) {
+	if v, err = sg.ask(ctx, m, preflight.Reinstall); err != nil || !sg.owesDrain(m) {
 		return m, v, err
 	}
-	g, _, standing, err := n.survey(ctx, m)
+	g, _, standing, err := sg.survey(ctx, m)
 	return m, v.with(standing, g.Timeouts.Gate), err
 }
 
@@ -217,54 +227,47 @@ func (n *node) lookAtGuards(ctx context.Context) (m *observation.Machine, v verd
 var errMissedTurn = errors.New("it is in service and must pass the cluster guards again")
 
 // missedTurn returns an error if the node is about to be taken away without its hooks or its drain.
-func (n *node) missedTurn(m *observation.Machine) error {
-	unguarded := n.owesDrain(m) || m.RunsConfig() && !n.guards.works
-	if n.reinstall && n.down() && unguarded && (!n.mustLeaveEtcd() || m.Etcd.Member != observation.No) {
-		n.guards.anew = true // an attempt has ended in its old installation, which takes pods or was silent before
+func (sg *serviceGuards) missedTurn(m *observation.Machine) error {
+	n := sg.node
+
+	unguarded := sg.owesDrain(m) || m.RunsConfig() && !sg.works
+	if n.reinstall && sg.down() && unguarded && (!n.mustLeaveEtcd() || m.Etcd.Member != observation.No) {
+		sg.anew = true // an attempt has ended in its old installation, which takes pods or was silent before
 	}
 	switch {
-	case n.manual, !n.needsGuards(m, n.cycleAction()), n.guards.hooked && !n.owesDrain(m):
+	case n.manual, !sg.needsGuards(m, n.cycleAction()), sg.hooked && !sg.owesDrain(m):
 		return nil
-	case n.guards.sentBack:
+	case sg.sentBack:
 		return &Failure{Cause: CauseGuard, Hold: true, Err: errors.New("it was not drained, because it is only intermittently reachable"), Hint: "retry; " + noDrainHint}
 	}
-	n.guards.sentBack, n.guards.works = true, true
+	sg.sentBack, sg.works = true, true
 	return errMissedTurn
 }
 
-// withTurn lets the node of a handler take the turn that it has missed.
-func withTurn(h handler) handler {
-	return func(ctx context.Context, n *node) (transition, error) {
-		next, err := h(ctx, n)
-		if !errors.Is(err, errMissedTurn) {
-			return next, err
-		}
-		n.freeCycleSlot()
-		return transition{State: Pending, Message: errMissedTurn.Error()}, nil
-	}
-}
+// leave uncordons the node, ends its hooks, and then lets the next node go.
+func (sg *serviceGuards) leave(ctx context.Context) {
+	n := sg.node
 
-// leaveGuards uncordons the node, ends its hooks, and then lets the next node go.
-func (n *node) leaveGuards(ctx context.Context) {
-	if n.guards.works {
-		returnToService(ctx, n)
+	if sg.works {
+		sg.returnToService(ctx)
 	}
-	n.run.away.leave(n, n.down() && !n.done())
+	n.run.away.leave(n, sg.down() && !n.done())
 }
 
 // returnToService uncordons a node and ends its hooks. A second call finds nothing left to do.
-func returnToService(ctx context.Context, n *node) {
-	n.uncordon(ctx)
-	if err := n.c.endHooks(ctx, n.run, n.Name); err != nil {
-		n.c.opts.Log.Warn("a hook failed after the node, and will be retried at the end of the run", "node", n.ID(), "error", err)
+func (sg *serviceGuards) returnToService(ctx context.Context) {
+	n := sg.node
+
+	sg.uncordon(ctx)
+	if err := n.env.endHooks(ctx, n.run, n.Name); err != nil {
+		n.env.opts.Log.Warn("a hook failed after the node, and will be retried at the end of the run", "node", n.ID(), "error", err)
 	}
 }
 
 // notePlannedWork is called for each node before a run begins.
 func (r *run) notePlannedWork(n *node, p PlanNode) {
-	n.guards.works, n.guards.anew = p.works(), p.works() && p.Action == ActionInstall
 	r.reinstalls = r.reinstalls || p.Reinstall && p.failure == nil
-	if n.guards.works && p.Action == ActionResume && n.countsAsAway() {
+	if p.works() && p.Action == ActionResume && n.countsAsAway() {
 		r.away.take(n, math.MaxInt)
 	}
 }

@@ -63,7 +63,7 @@ func (g *guardedLab) set(change func()) {
 
 func (g *guardedLab) start() *Controller {
 	c := g.open()
-	c.inventory.Guards = func(context.Context, reinstall.Query) (o reinstall.Guards, err error) {
+	c.env.inventory.Guards = func(context.Context, reinstall.Query) (o reinstall.Guards, err error) {
 		g.set(func() {
 			o = reinstall.Guards{
 				Custom: g, Hooks: g, MaxUnavailable: g.limit, Granted: g.granted, Connect: g.connect,
@@ -312,11 +312,11 @@ func TestI18ADataLossNeedsItsApproval(t *testing.T) {
 	t.Parallel()
 	_, n, _ := inLife(t, &site{}, Pending, stepNone)
 	n.controlPlane, n.run.AcceptDataLoss = true, true
-	if n.refusal(preflight.Wipe, nil, approval.Now{}) == nil {
+	if n.powerCycle.permits.refusal(preflight.Wipe, nil, approval.Now{}) == nil {
 		t.Error("it is allowed without the approval")
 	}
 	n.run.Approved.Accepted = Request{AcceptDataLoss: true}.accepted()
-	if refusal := n.refusal(preflight.Wipe, nil, approval.Now{}); refusal != nil {
+	if refusal := n.powerCycle.permits.refusal(preflight.Wipe, nil, approval.Now{}); refusal != nil {
 		t.Error(refusal)
 	}
 }

@@ -23,7 +23,7 @@ func (n *node) noteHardware(o talos.Observation) {
 
 // withDiskHint lets a failure of the install disk name the line that chose the disk, if the source of
 // the configs can tell it. It proposes one of the disks of a machine in maintenance, which may be nil.
-func (c *Controller) withDiskHint(n inventory.Node, disks []talos.Disk, f *Failure) *Failure {
+func (env *environment) withDiskHint(n inventory.Node, disks []talos.Disk, f *Failure) *Failure {
 	if held, is := errors.AsType[*diskinfo.HeldError](f.Err); is {
 		f.Hint = "select another install disk, or destroy all data on these disks with `" + diskinfo.WipeCommand(n, held.Names, talos.WipeFast) + "`, and retry"
 		if disks == nil {
@@ -31,16 +31,16 @@ func (c *Controller) withDiskHint(n inventory.Node, disks []talos.Disk, f *Failu
 		}
 		return f
 	}
-	c.mu.Lock()
-	configs := c.diskOrigins
-	c.mu.Unlock()
+	env.mu.Lock()
+	configs := env.diskOrigins
+	env.mu.Unlock()
 	if configs == nil {
 		return f
 	}
 	if origin := configs.DiskOrigin(n); origin != "" {
 		f.Hint = fmt.Sprintf("fix %s and retry; %s shows the disks", origin, advice.Describe.Of(n.Cluster, n.Name).Inline())
 	}
-	known, _ := machines.At(c.opts.Store, n) // the preflight protects the disks in any case
+	known, _ := machines.At(env.opts.Store, n) // the preflight protects the disks in any case
 	h := hardwareOf(talos.Observation{Disks: disks}, nil, known.HasBeenInstalled())
 	if disk, found := h.LikelyDisk(n.InstallDiskModel); found && n.InstallDisk+n.InstallDiskModel != "" && !machineconfig.IsMirror(n.InstallDisk) {
 		f.Hint = fmt.Sprintf("%s; if the disk was replaced by %s, %s writes installDisk: %s", f.adviceFor(n.Cluster, n.Name), disk.Summary(), advice.ClusterInit.Of(n.Cluster).With("--install-disk", "auto").Inline(), h.PathOf(disk))
@@ -90,11 +90,11 @@ func recordDisk(d talos.Disk, all []talos.Disk) store.Disk {
 }
 
 // judgeInstallDisk adds the install disk to the plan of a machine in maintenance, or holds it if that disk needs a wipe first.
-func (c *Controller) judgeInstallDisk(p PlanNode, disks []talos.Disk) PlanNode {
+func (pl *planner) judgeInstallDisk(p PlanNode, disks []talos.Disk) PlanNode {
 	disk, err := p.config.SelectDisk(disks)
 	switch _, isHeld := errors.AsType[*diskinfo.HeldError](err); {
 	case isHeld:
-		return p.refuse(c.withDiskHint(p.node, disks, held(CauseInstallDisk, "%w", err)))
+		return p.refuse(pl.env.withDiskHint(p.node, disks, held(CauseInstallDisk, "%w", err)))
 	case err == nil:
 		p.InstallDisk = describeDisk(disk, disks)
 		p.Warnings = append(p.Warnings, warnOfBootDisks(disk, disks)...)
@@ -102,7 +102,7 @@ func (c *Controller) judgeInstallDisk(p PlanNode, disks []talos.Disk) PlanNode {
 			p.Warnings = append(p.Warnings, "its install disk "+disk.DevPath+" "+reason)
 		}
 	case len(disks) > 0:
-		p.Warnings = append(p.Warnings, "its install disk is uncertain, so the run will fail: "+c.withDiskHint(p.node, disks, failed(CauseInstallDisk, "%w", err)).Advice())
+		p.Warnings = append(p.Warnings, "its install disk is uncertain, so the run will fail: "+pl.env.withDiskHint(p.node, disks, failed(CauseInstallDisk, "%w", err)).Advice())
 	}
 	return p
 }

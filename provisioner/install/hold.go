@@ -32,7 +32,7 @@ func (n *node) mayTouch(ctx context.Context) error {
 	if err := n.mayAct(ctx); err != nil {
 		return err
 	}
-	hold, err := n.machine.Held(n.c.opts.Store)
+	hold, err := n.machine.Held(n.env.opts.Store)
 	switch {
 	case err != nil:
 		return &lifecycle.StoreError{Err: err}
@@ -50,7 +50,7 @@ func (n *node) mayAct(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := n.c.opts.Store.MayWork(n.ID()); err != nil {
+	if err := n.env.opts.Store.MayWork(n.ID()); err != nil {
 		return &lifecycle.StoreError{Err: err}
 	}
 	return nil

@@ -19,12 +19,14 @@ type runHooks struct {
 }
 
 // beginHooks runs the steps "before" for a node whose checks have just passed, unless this process has done so.
-func (n *node) beginHooks(ctx context.Context) error {
-	defer func() { n.guards.checked = time.Now() }()
-	if n.guards.hooked {
+func (sg *serviceGuards) beginHooks(ctx context.Context) error {
+	n := sg.node
+
+	defer func() { sg.checked = time.Now() }()
+	if sg.hooked {
 		return nil
 	}
-	g, err := n.c.guardsOf(ctx, n.run.Run)
+	g, err := n.env.guardsOf(ctx, n.run.Run)
 	if err != nil {
 		return err
 	}
@@ -37,18 +39,18 @@ func (n *node) beginHooks(ctx context.Context) error {
 	if err == nil {
 		hooks.begun, err = true, guard.Before(ctx, g.Custom, g.Hooks, n.Name)
 	}
-	if n.guards.hooked = err == nil; err == nil || ctx.Err() != nil {
+	if sg.hooked = err == nil; err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
 	return &Failure{Cause: CauseGuard, Hold: true, Err: err, Hint: "fix the hook and retry; " + switchOffHint}
 }
 
 // endHooks runs the steps "after" that are owed for a node, or with an empty name all that are left.
-func (c *Controller) endHooks(ctx context.Context, r *run, node string) error {
-	if c.current().Guards == nil || !r.reinstalls {
+func (env *environment) endHooks(ctx context.Context, r *run, node string) error {
+	if env.current().Guards == nil || !r.reinstalls {
 		return nil
 	}
-	g, err := c.guardsOf(context.WithoutCancel(ctx), r.Run)
+	g, err := env.guardsOf(context.WithoutCancel(ctx), r.Run)
 	if err != nil {
 		return err
 	}
@@ -58,17 +60,7 @@ func (c *Controller) endHooks(ctx context.Context, r *run, node string) error {
 	err = guard.After(ctx, g.Custom, g.Hooks, node, func(failed *guard.HookError) error {
 		failures = errors.Join(failures, failed)
 		f := upgrade.Find(upgrade.CodeHookFailed, failed.Node, "%v", failed)
-		return c.announce(r, store.Event{State: string(Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: f.About(r.Cluster, "").Hint})
+		return env.announce(r, store.Event{State: string(Failed), Message: "a hook failed afterwards", Error: f.Text, Hint: f.About(r.Cluster, "").Hint})
 	})
 	return errors.Join(err, failures)
-}
-
-// announce stores and publishes an event about the cluster of a run.
-func (c *Controller) announce(r *run, e store.Event) error {
-	e.Time, e.Run, e.Cluster = time.Now().UTC(), r.ID, r.Cluster
-	if err := c.opts.Store.Tell(e); err != nil {
-		return err
-	}
-	c.publish(e)
-	return nil
 }

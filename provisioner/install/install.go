@@ -33,7 +33,7 @@ var stageInstalled = map[string]bool{"booting": true, "running": true}
 func (n *node) watch(ctx context.Context, patience time.Duration, look func(context.Context) (transition, error), late func() (transition, error)) (transition, error) {
 	end := time.NewTimer(patience)
 	defer end.Stop()
-	poll := time.NewTicker(n.c.opts.PollInterval)
+	poll := time.NewTicker(n.env.opts.PollInterval)
 	defer poll.Stop()
 	for {
 		next, err := look(ctx)
@@ -50,91 +50,118 @@ func (n *node) watch(ctx context.Context, patience time.Duration, look func(cont
 			if next, err := late(); err != nil || next.State != "" {
 				return next, err
 			}
-			end.Reset(n.c.opts.PollInterval)
-		case <-n.notify:
+			end.Reset(n.env.opts.PollInterval)
+		case <-n.trace.notify:
 		case <-poll.C:
 		}
 	}
 }
 
-// awaitInstall is the handler of Configured. The node installs itself, reboots from its disk, and
-// then accepts the cluster's certificate. Up to Talos 1.12 it does not answer before that.
-func awaitInstall(ctx context.Context, n *node) (transition, error) {
-	n.amend(func(r *store.Node) { r.ToldToWipe = time.Time{} }) // everything on its disk is new from now on
-	patience := remaining(n.snapshot().Since, n.c.budgets().InstallTimeout)
-	n.diskBoot = bmcreport.Wait{Began: time.Now().Add(patience - n.c.budgets().InstallTimeout), Timeout: n.c.budgets().InstallTimeout}
+// diskBoot is the phase in which a node installs itself, and its firmware boots that installation.
+type diskBoot struct {
+	node    *node
+	bmc     *bmcSession
+	permits *permits
+	waiting *waiting
 
-	return n.watch(ctx, patience, n.lookInstalled, func() (transition, error) {
-		if !n.diskBoot.IsOver() {
+	// correction is nil once it is sent. comparesLater means that the plan could not look for one.
+	correction    *correction
+	comparesLater bool
+
+	wait              bmcreport.Wait
+	installer         installerWatch
+	lastSighting      sighting
+	toldSilentInstall bool
+	// searched is when the node was last looked for at all addresses.
+	searched time.Time
+	// endingBoot is the ID of the boot that this process has told to end.
+	endingBoot string
+}
+
+// awaitInstall is the work of Configured. The node installs itself, reboots from its disk, and
+// then accepts the cluster's certificate. Up to Talos 1.12 it does not answer before that.
+func (db *diskBoot) awaitInstall(ctx context.Context) (transition, error) {
+	n := db.node
+
+	n.amend(func(r *store.Node) { r.ToldToWipe = time.Time{} }) // everything on its disk is new from now on
+	patience := remaining(n.snapshot().Since, n.env.budgets().InstallTimeout)
+	db.wait = bmcreport.Wait{Began: time.Now().Add(patience - n.env.budgets().InstallTimeout), Timeout: n.env.budgets().InstallTimeout}
+
+	return n.watch(ctx, patience, db.lookInstalled, func() (transition, error) {
+		if !db.wait.IsOver() {
 			return transition{}, nil
 		}
 
-		return n.installFailed(ctx)
+		return db.installFailed(ctx)
 	})
 }
 
-func (n *node) tellReturn() error {
-	if !n.newReturn() {
+func (db *diskBoot) tellReturn() error {
+	if !db.node.trace.newReturn() {
 		return nil
 	}
-	return n.tell("booted from the network again and was directed to its own disk")
+	return db.node.tell("booted from the network again and was directed to its own disk")
 }
 
 // lookInstalled asks the node once. The zero transition means that it is not installed yet.
-func (n *node) lookInstalled(ctx context.Context) (transition, error) {
-	if err := n.tellReturn(); err != nil {
+func (db *diskBoot) lookInstalled(ctx context.Context) (transition, error) {
+	n := db.node
+
+	if err := db.tellReturn(); err != nil {
 		return transition{}, err
 	}
 	for _, host := range n.hosts() {
 		running := n.admin.Inspect(ctx, host)
-		if err := n.tellReturn(); err != nil { // it may have booted during a slow call
+		if err := db.tellReturn(); err != nil { // it may have booted during a slow call
 			return transition{}, err
 		}
 		switch {
-		case running.Reached && n.c.fleet.IsNode(n.Node, running.Facts):
-			return n.judgeInstalled(ctx, host, running)
+		case running.Reached && n.env.fleet.IsNode(n.Node, running.Facts):
+			return db.judgeInstalled(ctx, host, running)
 		case running.Reached:
-			n.noteSighting(sighting{what: fmt.Sprintf("at %s a different machine of the cluster responds: %s", host, n.c.fleet.Match(running.Facts).Reason)})
+			db.noteSighting(sighting{what: fmt.Sprintf("at %s a different machine of the cluster responds: %s", host, n.env.fleet.Match(running.Facts).Reason)})
 		case running.WrongPKI:
-			if next, err := n.judgeUncertified(ctx, host); err != nil || next.State != "" {
+			if next, err := db.judgeUncertified(ctx, host); err != nil || next.State != "" {
 				return next, err
 			}
 		case running.State == talos.Configured && running.Err != nil:
 			// The node answers, but its certificate is for another address or another time.
-			n.noteSighting(sighting{cause: CauseWrongPKI, hint: certificateHint, what: running.Err.Error()})
+			db.noteSighting(sighting{cause: CauseWrongPKI, hint: certificateHint, what: running.Err.Error()})
 		}
 	}
-	if err := tellSilentInstall(ctx, n); err != nil {
+	if err := db.tellSilentInstall(ctx); err != nil {
 		return transition{}, err
 	}
-	if n.IP == "" && time.Since(n.searched) >= searchPolls*n.c.opts.PollInterval {
-		n.searched = time.Now()
+	if n.IP == "" && time.Since(db.searched) >= searchPolls*n.env.opts.PollInterval {
+		db.searched = time.Now()
 		m, err := n.observe(ctx, observation.Target{})
 		if err != nil {
 			return transition{}, err
 		}
 		if m.System == observation.Configured {
-			return n.judgeInstalled(ctx, m.Host, m.Running)
+			return db.judgeInstalled(ctx, m.Host, m.Running)
 		}
 	}
-	return n.lookAtFormerHost(ctx)
+	return db.lookAtFormerHost(ctx)
 }
 
 // tellSilentInstall says once what may keep a node from answering after its config.
-func tellSilentInstall(ctx context.Context, n *node) error {
+func (db *diskBoot) tellSilentInstall(ctx context.Context) error {
+	n := db.node
+
 	since := n.snapshot().Since
-	if n.toldSilentInstall || time.Since(latest(since, n.lastSighting.at)) < silenceInterval {
+	if db.toldSilentInstall || time.Since(latest(since, db.lastSighting.at)) < silenceInterval {
 		return nil
 	}
-	n.toldSilentInstall = true
-	reading := examineMachine(ctx, n, since)
+	db.toldSilentInstall = true
+	reading := db.bmc.examineMachine(ctx, since)
 	if reading.IsBeforeBoot() {
 		return n.tell(fmt.Sprintf("no response for %s: %s", silenceInterval, reading.Describe()))
 	}
 	if reading.IsOff() {
-		return n.tell("no response, and its BMC reports that it is off: " + advisePowerOn(n.Node, n.run.cut.find(ctx, n.c, n.Cluster)))
+		return n.tell("no response, and its BMC reports that it is off: " + advisePowerOn(n.Node, n.run.cut.find(ctx, n.env, n.Cluster)))
 	}
-	deadline := since.Add(n.c.budgets().InstallTimeout).UTC().Format(time.TimeOnly + " MST")
+	deadline := since.Add(n.env.budgets().InstallTimeout).UTC().Format(time.TimeOnly + " MST")
 	return n.tell(fmt.Sprintf("no response for %s: waiting until %s for its POST and its boot from the disk%s", silenceInterval, deadline, describeBootDisks(n.installing)))
 }
 
@@ -145,46 +172,48 @@ const searchPolls = 10
 const certificateHint = "Talos lists the node's addresses in its certificate, except those in the cluster's pod and service subnets: compare the node's ip with the addresses and subnets of its machine config"
 
 // judgeInstalled decides by what the node reports to an administrator.
-func (n *node) judgeInstalled(ctx context.Context, host string, running talos.Running) (transition, error) {
-	if n.endingBoot != "" && cmp.Or(running.BootID, n.endingBoot) == n.endingBoot {
+func (db *diskBoot) judgeInstalled(ctx context.Context, host string, running talos.Running) (transition, error) {
+	n := db.node
+
+	if db.endingBoot != "" && cmp.Or(running.BootID, db.endingBoot) == db.endingBoot {
 		return transition{}, nil
 	}
-	if n.comparesLater {
-		return transition{}, compareLate(ctx, n)
+	if db.comparesLater {
+		return transition{}, db.compareLate(ctx)
 	}
-	if n.correction != nil {
-		return transition{}, sendCorrection(ctx, n, host, running)
+	if db.correction != nil {
+		return transition{}, db.sendCorrection(ctx, host, running)
 	}
 	if waits := notInstalled(running); waits != "" {
-		if err := watchInstaller(ctx, n, host); err != nil {
+		if err := db.watchInstaller(ctx, host); err != nil {
 			return transition{}, err
 		}
-		if n.waiting.crashes = running.Crashes; len(running.Crashes) > 0 {
-			n.noteSighting(sighting{what: n.waiting.withCrashes(waits)})
-			return transition{}, n.tellWaiting(waits)
+		if db.waiting.crashes = running.Crashes; len(running.Crashes) > 0 {
+			db.noteSighting(sighting{what: db.waiting.withCrashes(waits)})
+			return transition{}, db.waiting.tell(waits)
 		}
-		if news := n.noteSighting(sighting{what: waits}); news {
+		if news := db.noteSighting(sighting{what: waits}); news {
 			return transition{}, n.tell("installing: " + waits)
 		}
 		return transition{}, nil
 	}
-	n.installer.output = ""
+	db.installer.output = ""
 	if n.isFormer(running) {
 		return transition{}, failed(CauseNotInstalled, "at %s it runs the installation that was to be wiped; nothing new was installed", host)
 	}
-	differs, err := n.differs(ctx, host, running)
+	differs, err := db.differs(ctx, host, running)
 	if err != nil {
-		n.noteSighting(sighting{what: fmt.Sprintf("its disks could not be read: %v", err)})
+		db.noteSighting(sighting{what: fmt.Sprintf("its disks could not be read: %v", err)})
 		return transition{}, nil
 	}
 	if differs != "" {
 		return transition{}, failed(CauseInstalledDiffers, "it is installed, but does not match the inventory: %s", differs)
 	}
-	through, err := proveFirmwareBoot(ctx, n, host, running)
+	through, err := db.proveFirmwareBoot(ctx, host, running)
 	if err != nil || !through {
 		return transition{}, err
 	}
-	if err := n.leaveNetworkBoot(ctx); err != nil {
+	if err := db.bmc.leaveNetworkBoot(ctx); err != nil {
 		return transition{}, err
 	}
 	n.rememberAddress(host, running.Version)
@@ -220,7 +249,9 @@ func phaseText(phase string) string {
 }
 
 // differs says how an installed node differs from the inventory, or returns "".
-func (n *node) differs(ctx context.Context, host string, running talos.Running) (string, error) {
+func (db *diskBoot) differs(ctx context.Context, host string, running talos.Running) (string, error) {
+	n := db.node
+
 	hostname, domain, _ := strings.Cut(n.config.Hostname(), ".") // Talos splits the name in the same way
 	var list []string
 	for _, c := range []struct{ what, want, got string }{
@@ -234,22 +265,22 @@ func (n *node) differs(ctx context.Context, host string, running talos.Running) 
 			list = append(list, fmt.Sprintf("%s is %s, not %s", c.what, c.got, c.want))
 		}
 	}
-	disk, err := n.otherDisk(ctx, host, running)
+	disk, err := db.otherDisk(ctx, host, running)
 	if disk != "" {
 		list = append(list, disk)
 	}
-	kept, errKept := n.keptVolumes(ctx, host)
+	kept, errKept := db.keptVolumes(ctx, host)
 	return strings.Join(append(list, kept...), "; "), cmp.Or(err, errKept)
 }
 
 // otherDisk says that Talos is on another disk than its config selected, or returns "". The ID of a
 // disk is compared first, because Linux may change the names of disks at each boot.
-func (n *node) otherDisk(ctx context.Context, host string, running talos.Running) (string, error) {
-	record := n.snapshot()
+func (db *diskBoot) otherDisk(ctx context.Context, host string, running talos.Running) (string, error) {
+	record := db.node.snapshot()
 	if record.InstallDisk == "" {
 		return "", nil
 	}
-	disks, err := n.admin.Disks(ctx, host)
+	disks, err := db.node.admin.Disks(ctx, host)
 	if err != nil {
 		return "", err
 	}
@@ -267,11 +298,13 @@ func (n *node) otherDisk(ctx context.Context, host string, running talos.Running
 
 // judgeUncertified asks a host without a certificate, because it does not accept the cluster's. The
 // node may be in maintenance again, or it may belong to another cluster.
-func (n *node) judgeUncertified(ctx context.Context, host string) (transition, error) {
-	o := n.c.opts.Prober.Probe(ctx, host)
+func (db *diskBoot) judgeUncertified(ctx context.Context, host string) (transition, error) {
+	n := db.node
+
+	o := n.env.opts.Prober.Probe(ctx, host)
 	switch o.State {
 	case talos.Maintenance:
-		if n.c.confirm(n.Node, o) != "" {
+		if n.env.confirm(n.Node, o) != "" {
 			return transition{}, nil // another machine, and this node may still come up
 		}
 		record := n.snapshot()
@@ -287,7 +320,7 @@ func (n *node) judgeUncertified(ctx context.Context, host string) (transition, e
 		}
 		return transition{}, failed(CauseMaintenanceAgain, "it accepted its machine config and is in maintenance mode again at %s", host)
 	case talos.Configured:
-		n.noteSighting(sighting{cause: CauseWrongPKI, what: fmt.Sprintf("the Talos at %s does not accept the talosconfig certificate", host)})
+		db.noteSighting(sighting{cause: CauseWrongPKI, what: fmt.Sprintf("the Talos at %s does not accept the talosconfig certificate", host)})
 	case talos.Unreachable:
 	}
 	return transition{}, nil
@@ -302,10 +335,10 @@ type sighting struct {
 }
 
 // noteSighting stores what is seen now. It reports whether this differs from the last time.
-func (n *node) noteSighting(s sighting) (news bool) {
-	news = s.what != n.lastSighting.what
+func (db *diskBoot) noteSighting(s sighting) (news bool) {
+	news = s.what != db.lastSighting.what
 	s.at = time.Now()
-	n.lastSighting = s
+	db.lastSighting = s
 	return news
 }
 
@@ -325,9 +358,9 @@ func (s sighting) text(now time.Time, poll time.Duration) string {
 const silentPolls = 10
 
 // lastWords returns what the node's own log says about the installation, if the node answers.
-func (n *node) lastWords(ctx context.Context) string {
-	for _, host := range n.hosts() {
-		if words, err := n.admin.LastWords(ctx, host); err == nil && words != "" {
+func (db *diskBoot) lastWords(ctx context.Context) string {
+	for _, host := range db.node.hosts() {
+		if words, err := db.node.admin.LastWords(ctx, host); err == nil && words != "" {
 			return "; its log says: " + words
 		}
 	}
@@ -336,39 +369,43 @@ func (n *node) lastWords(ctx context.Context) string {
 
 // installFailed returns the failure after the install timeout. It says how far the installation
 // came.
-func (n *node) installFailed(ctx context.Context) (transition, error) {
-	timeout, seen := n.c.budgets().InstallTimeout, n.lastSighting
-	last := seen.text(time.Now(), n.c.opts.PollInterval)
-	isCurrent := seen.isCurrent(time.Now(), n.c.opts.PollInterval)
+func (db *diskBoot) installFailed(ctx context.Context) (transition, error) {
+	n := db.node
+
+	timeout, seen := n.env.budgets().InstallTimeout, db.lastSighting
+	last := seen.text(time.Now(), n.env.opts.PollInterval)
+	isCurrent := seen.isCurrent(time.Now(), n.env.opts.PollInterval)
 	switch {
 	case seen.cause != "" && isCurrent: // otherwise it has been silent since, and may be elsewhere
 		return transition{}, &Failure{Cause: seen.cause, Err: fmt.Errorf("after %s: %s", timeout, last), Hint: seen.hint}
-	case n.installer.output != "":
-		return transition{}, installerFailed(n)
-	case seen.what != "" && isCurrent && !n.observed().returned:
-		f := failed(CauseNotInstalled, "after %s: %s%s", timeout, last, n.lastWords(ctx))
+	case db.installer.output != "":
+		return transition{}, db.installerFailed()
+	case seen.what != "" && isCurrent && !n.trace.observed().returned:
+		f := failed(CauseNotInstalled, "after %s: %s%s", timeout, last, db.lastWords(ctx))
 		f.Hint = adviseStuckInstaller(n.Node)
 		return transition{}, f
 	}
 
-	return explainSilentInstall(ctx, n, last)
+	return db.explainSilentInstall(ctx, last)
 }
 
 // explainSilentInstall asks the BMC before it blames the boot order. The zero transition means that the node gets more time.
-func explainSilentInstall(ctx context.Context, n *node, last string) (transition, error) {
-	timeout := n.c.budgets().InstallTimeout
+func (db *diskBoot) explainSilentInstall(ctx context.Context, last string) (transition, error) {
+	n := db.node
+
+	timeout := n.env.budgets().InstallTimeout
 
 	signers := findSigners(n, timeout)
 	if signers == signersComing {
 		return transition{}, nil
 	}
 
-	reading := examineMachine(ctx, n, n.snapshot().Since, bmcreport.TopicBootOrder)
-	n.diskBoot.Note(reading)
+	reading := db.bmc.examineMachine(ctx, n.snapshot().Since, bmcreport.TopicBootOrder)
+	db.wait.Note(reading)
 
 	switch {
-	case !n.diskBoot.IsOver():
-		return transition{}, n.tell(fmt.Sprintf("waiting until %s at most: %s", n.diskBoot.Limit().UTC().Format(time.TimeOnly+" MST"), reading.Describe()))
+	case !db.wait.IsOver():
+		return transition{}, n.tell(fmt.Sprintf("waiting until %s at most: %s", db.wait.Limit().UTC().Format(time.TimeOnly+" MST"), reading.Describe()))
 	case reading.IsBeforeBoot():
 		f := failed(CauseNotInstalled, "it accepted its machine config, and has not booted since; %s", reading.Describe())
 		f.Hint = adviseOnFirmware(n, reading) + "; once it boots, " + advice.Install.Of(n.Cluster).Inline() + " continues"
@@ -376,23 +413,23 @@ func explainSilentInstall(ctx context.Context, n *node, last string) (transition
 		return transition{}, f
 	case reading.IsOff():
 		f := failed(CauseNotInstalled, "%s", appendClause("it accepted its machine config, and its BMC now reports that it is off", reading.Describe()))
-		f.Hint = advisePowerOn(n.Node, n.run.cut.find(ctx, n.c, n.Cluster))
+		f.Hint = advisePowerOn(n.Node, n.run.cut.find(ctx, n.env, n.Cluster))
 		return transition{}, f
 	}
 
-	seen := n.lastSighting
+	seen := db.lastSighting
 	disks := appendClause(appendClause(describeBootDisks(n.installing), reading.Describe()), reading.DescribeBootOrder())
 	f := failed(CauseNotInstalled, "it accepted its machine config and was unreachable for %s%s", timeout, disks)
 	otherwise := "if it is Talos, the screen shows what it lacks, such as its network or its installer image: fix that, and run `" + reinstallCommand(n.Node, Request{}) + "`"
 	switch {
-	case n.observed().returned:
+	case n.trace.observed().returned:
 		f = failed(CauseNetworkAgain, "it booted from the network again after its install, and never responded from its disk in %s%s", timeout, disks)
 		otherwise = "to keep the network first, give the node a localBoot that its firmware understands"
 	case seen.what != "":
 		f = failed(CauseNotInstalled, "after %s: %s%s", timeout, last, disks)
 	}
-	f.Hint = adviseBootOrder(n) + "; " + otherwise + "; " + n.run.cut.find(ctx, n.c, n.Cluster).advisePowerCut(n.Node)
-	lacksSigners := signers == signersAbsent && knowsNoEtcd(n.c, n.Cluster)
+	f.Hint = adviseBootOrder(n) + "; " + otherwise + "; " + n.run.cut.find(ctx, n.env, n.Cluster).advisePowerCut(n.Node)
+	lacksSigners := signers == signersAbsent && n.env.knowsNoEtcd(n.Cluster)
 	if signers == signersFailed || lacksSigners {
 		f.Hint = "fix the control planes first, because a worker only responds once one of them has signed its certificate; if it is still silent then, " + f.Hint
 	}

@@ -64,7 +64,7 @@ func TestWhatCountsAsInstalled(t *testing.T) {
 				t.Fatal(err)
 			}
 			n.config = config
-			next, err := n.lookInstalled(t.Context())
+			next, err := n.diskBoot.lookInstalled(t.Context())
 			switch {
 			case causeOf(err) != tt.cause:
 				t.Errorf("%v, want cause %q", err, tt.cause)
@@ -72,8 +72,8 @@ func TestWhatCountsAsInstalled(t *testing.T) {
 				t.Errorf("%v, want %q", err, tt.says)
 			case tt.cause == "" && (next.State == Installed) != (tt.says == ""):
 				t.Errorf("%+v, want it installed: %v", next, tt.says == "")
-			case tt.cause == "" && !strings.Contains(n.lastSighting.what, tt.says):
-				t.Errorf("it tells %q, want %q", n.lastSighting.what, tt.says)
+			case tt.cause == "" && !strings.Contains(n.diskBoot.lastSighting.what, tt.says):
+				t.Errorf("it tells %q, want %q", n.diskBoot.lastSighting.what, tt.says)
 			}
 		})
 	}
@@ -104,12 +104,12 @@ func TestAnInstallationThatTakesTooLongIsToldByWhatTalosSaid(t *testing.T) {
 					answers: map[string]talos.Observation{"10.0.0.1": {State: talos.Configured}},
 				}
 				c, n, _ := inLife(t, s, Configured, stepNone)
-				c.opts.PollInterval = time.Second
-				if next, err := n.lookInstalled(t.Context()); err != nil || next.State != "" {
+				c.env.opts.PollInterval = time.Second
+				if next, err := n.diskBoot.lookInstalled(t.Context()); err != nil || next.State != "" {
 					t.Fatalf("%+v, %v", next, err)
 				}
 				time.Sleep(tt.after)
-				_, err := n.installFailed(t.Context())
+				_, err := n.diskBoot.installFailed(t.Context())
 				if causeOf(err) != tt.cause || !strings.Contains(err.Error(), tt.says) {
 					t.Errorf("%v, want %q and %q", err, tt.cause, tt.says)
 				}

@@ -26,9 +26,11 @@ type installerWatch struct {
 }
 
 // watchInstaller reports the first failure of a node's installer at once, and fails the node if it repeats.
-func watchInstaller(ctx context.Context, n *node, host string) error {
-	w := &n.installer
-	if time.Since(w.read) < logPolls*n.c.opts.PollInterval {
+func (db *diskBoot) watchInstaller(ctx context.Context, host string) error {
+	n := db.node
+
+	w := &db.installer
+	if time.Since(w.read) < logPolls*n.env.opts.PollInterval {
 		return nil
 	}
 	w.read = time.Now()
@@ -42,14 +44,14 @@ func watchInstaller(ctx context.Context, n *node, host string) error {
 		w.firstFailure = failures
 		return n.tell("its installer has failed: " + output)
 	case failures >= w.firstFailure+installerRetries:
-		return installerFailed(n)
+		return db.installerFailed()
 	}
 	return nil
 }
 
-func installerFailed(n *node) *Failure {
-	f := failed(CauseNotInstalled, "its installer has failed: %s", n.installer.output)
-	f.Hint = adviseFailedInstaller(n.Node)
+func (db *diskBoot) installerFailed() *Failure {
+	f := failed(CauseNotInstalled, "its installer has failed: %s", db.installer.output)
+	f.Hint = adviseFailedInstaller(db.node.Node)
 	return f
 }
 

@@ -16,7 +16,7 @@ import (
 
 // judge decides what a run would do with a node. m is nil if the node is not part of the run. It also
 // adds the previous name of the machine.
-func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation.Machine, request Request, unfinished string) PlanNode {
+func (pl *planner) judge(ctx context.Context, n inventory.Node, m *observation.Machine, request Request, unfinished string) PlanNode {
 	p := PlanNode{
 		Cluster: n.Cluster, Node: n.Name, BMC: n.BMC.Address, node: n, defaultGoal: request.Until == "", Reinstall: request.Reinstall[n.ID()],
 		TalosVersion: n.TalosVersion, SchematicID: n.SchematicID, Arch: n.Arch, SecureBoot: n.SecureBoot,
@@ -26,8 +26,8 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 		return p.decide(ActionSkip, "install is not true in the inventory: set it in "+n.File+", and run this again")
 	case !n.Install:
 		return p.decide(ActionSkip, "install is not true in the inventory")
-	case c.ofOtherSite(n):
-		return p.decide(ActionSkip, fmt.Sprintf("its label %s is %q, and this controller manages %q", SiteLabel, n.Labels[SiteLabel], c.opts.Site))
+	case pl.env.ofOtherSite(n):
+		return p.decide(ActionSkip, fmt.Sprintf("its label %s is %q, and this controller manages %q", SiteLabel, n.Labels[SiteLabel], pl.env.opts.Site))
 	}
 	p.host, p.Vendor, p.Model, p.Power, p.Facts = m.Host, m.BMC.Vendor, m.BMC.Model, string(m.BMC.PowerState), m.BMC.Facts
 	p.installedBy, p.role, p.volumes, p.empty = m.Known.Installed(), m.Role, m.Volumes, m.System == observation.Maintenance
@@ -38,17 +38,17 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 	if switchedOff(m) {
 		p.poweredOffBy = m.Record.Run
 	}
-	if mistake := c.checkFile(&p, m, request); mistake != nil {
+	if mistake := pl.checkFile(&p, m, request); mistake != nil {
 		if request.doesWithout(mistake) && !p.Reinstall { // what a wipe destroys is only known with the secrets
-			return c.judgeWithoutSecrets(ctx, p, m, request, unfinished, mistake)
+			return pl.judgeWithoutSecrets(ctx, p, m, request, unfinished, mistake)
 		}
 		return p.refuse(mistake)
 	}
 	p.Was = m.Known.Was()
-	if p = c.judgeMachine(ctx, p, m, request, unfinished); p.Manual {
-		p = c.judgeManual(p, m, request)
+	if p = pl.judgeMachine(ctx, p, m, request, unfinished); p.Manual {
+		p = pl.judgeManual(p, m, request)
 	}
-	if p = c.judgeData(ctx, c.judgeConfig(ctx, p, m), m, request, unfinished); p.Was != "" {
+	if p = pl.judgeData(ctx, pl.judgeConfig(ctx, p, m), m, request, unfinished); p.Was != "" {
 		p.Reason = "was " + p.Was + "; " + p.Reason
 	}
 	if remedy := m.Known.FallbackRemedy(); remedy != "" && !p.Reinstall && !m.RunsConfig() && m.Conflict == "" && p.failure != nil {
@@ -65,7 +65,7 @@ func (c *Controller) judge(ctx context.Context, n inventory.Node, m *observation
 }
 
 // checkFile fills in what follows from the node's file, and returns its first mistake.
-func (c *Controller) checkFile(p *PlanNode, m *observation.Machine, request Request) *Failure {
+func (pl *planner) checkFile(p *PlanNode, m *observation.Machine, request Request) *Failure {
 	args, err := p.node.BootCommandLine()
 	if err != nil {
 		return failed(CauseArguments, "render the kernel command line: %w", err)
@@ -74,30 +74,30 @@ func (c *Controller) checkFile(p *PlanNode, m *observation.Machine, request Requ
 		return failed(CauseArguments, "its kernelArgs contain %s, which makes Talos wipe its disk and reboot at every boot: remove it, and pass the node to --reinstall", wipeArg)
 	}
 	p.KernelArgs = args
-	goal, missing := c.goalWithin(p, m, request.Until)
+	goal, missing := pl.goalWithin(p, m, request.Until)
 	if missing != nil {
 		return missing
 	}
-	if p.Until, p.config, missing = c.goalOf(p.node, goal); missing != nil {
+	if p.Until, p.config, missing = pl.goalOf(p.node, goal); missing != nil {
 		return missing
 	}
-	if clash := c.checkDelivery(p.node, p.Until, args); clash != nil {
+	if clash := pl.checkDelivery(p.node, p.Until, args); clash != nil {
 		return clash
 	}
-	return c.checkArgs(*p)
+	return pl.checkArgs(*p)
 }
 
 // judgeMachine decides by the observation. The order matters. First come holds and the identity (I1), then
 // work that was interrupted (I8), and last what runs on the machine already (I2).
-func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observation.Machine, request Request, unfinished string) PlanNode {
+func (pl *planner) judgeMachine(ctx context.Context, p PlanNode, m *observation.Machine, request Request, unfinished string) PlanNode {
 	interrupted := m.Record.Run == unfinished && touched(m.Record)
 	if p = p.admitted(m, interrupted); p.failure != nil {
 		return p
 	}
-	if p.Facts, p.IdentifiedBy = m.Facts, c.identifiedBy(p.node, m.Facts, m.Known); p.Manual {
-		p.IdentifiedBy = c.fleet.Match(p.node.Facts()).Key
+	if p.Facts, p.IdentifiedBy = m.Facts, pl.env.identifiedBy(p.node, m.Facts, m.Known); p.Manual {
+		p.IdentifiedBy = pl.env.fleet.Match(p.node.Facts()).Key
 	}
-	if refusal := c.checkSameMachine(p, m, unfinished); refusal != nil {
+	if refusal := pl.checkSameMachine(p, m, unfinished); refusal != nil {
 		return p.refuse(refusal)
 	}
 	switch {
@@ -107,8 +107,8 @@ func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observatio
 		return p.refuse(f)
 	case !interrupted, p.Reinstall && !m.Record.Reinstall: // a wipe is new work
 	case foundInstalledSince(m):
-	case !c.overtaken(p, m):
-		return c.judgeInterrupted(p, m, request)
+	case !pl.overtaken(p, m):
+		return pl.judgeInterrupted(p, m, request)
 	case p.Reinstall && m.Record.FormerSystem == "":
 		f := held(CauseConfigured, "it was unreachable when run %s was told to wipe it, so it is unknown whether the installation at %s is that one or a newer one", unfinished, m.Host)
 		f.Hint = "check what it runs; to wipe this installation, pass it to --reinstall again"
@@ -119,7 +119,7 @@ func (c *Controller) judgeMachine(ctx context.Context, p PlanNode, m *observatio
 		p.Reason += fmt.Sprintf("; it was installed after run %s was interrupted, so that run skips it", unfinished)
 		return p
 	}
-	return c.judgeSystem(ctx, p, m, request, p.Reinstall && !reinstalledAlready(m.Record, unfinished))
+	return pl.judgeSystem(ctx, p, m, request, p.Reinstall && !reinstalledAlready(m.Record, unfinished))
 }
 
 // admitted returns the node held or failed if no run may work with its machine. A silent BMC hides neither a hold nor stale
@@ -136,16 +136,16 @@ func (p PlanNode) admitted(m *observation.Machine, interrupted bool) PlanNode {
 }
 
 // judgeSystem decides by what runs on a machine that has no interrupted work.
-func (c *Controller) judgeSystem(ctx context.Context, p PlanNode, m *observation.Machine, request Request, wipes bool) PlanNode {
+func (pl *planner) judgeSystem(ctx context.Context, p PlanNode, m *observation.Machine, request Request, wipes bool) PlanNode {
 	switch {
 	case m.System == observation.Maintenance && (!wipes || m.TalosDisk() == ""): // only a wipe replaces an installed Talos
-		return c.judgeMaintenance(p, m, request)
+		return pl.judgeMaintenance(p, m, request)
 	case wipes:
-		return c.judgeWipe(ctx, p, m, request)
+		return pl.judgeWipe(ctx, p, m, request)
 	case m.RunsConfig():
 		return judgeConfigured(p, m)
 	}
-	return c.judgeSilent(p, m, request)
+	return pl.judgeSilent(p, m, request)
 }
 
 // foundInstalledSince reports whether other work has found a silent machine installed after its run was interrupted. The run
@@ -156,15 +156,15 @@ func foundInstalledSince(m *observation.Machine) bool {
 
 // overtaken reports whether a machine runs another installation than the one that an interrupted run was
 // booting it away from. The record is then older than the machine, as after a restore.
-func (c *Controller) overtaken(p PlanNode, m *observation.Machine) bool {
+func (pl *planner) overtaken(p PlanNode, m *observation.Machine) bool {
 	state := State(m.Record.State)
-	mayHaveFetched := state.InFlight() && c.fetchesConfig(p.node, p.Until)
+	mayHaveFetched := state.InFlight() && pl.env.fetchesConfig(p.node, p.Until)
 	former := m.Record.Reinstall && m.Running.SystemVolume == m.Record.FormerSystem
 	return m.System == observation.Configured && beforeConfig(m.Record) && !mayHaveFetched && !former
 }
 
 // judgeInterrupted decides about a node that the unfinished run has begun to change.
-func (c *Controller) judgeInterrupted(p PlanNode, m *observation.Machine, request Request) PlanNode {
+func (pl *planner) judgeInterrupted(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	r := m.Record
 	if r.Reinstall && !p.Reinstall && step(r.Step) == stepLeavingEtcd {
 		f := held(CauseEtcd, "run %s started reinstalling it, and may have removed it from etcd; its power was not touched", r.Run)
@@ -177,7 +177,7 @@ func (c *Controller) judgeInterrupted(p PlanNode, m *observation.Machine, reques
 	reason := fmt.Sprintf("run %s left it in %s (%s)", r.Run, r.State, r.Message)
 	wipes := p.Reinstall && r.ToldToWipe.IsZero() && State(r.State).Rank() < Maintenance.Rank()
 	if State(r.State) == Armed && m.RunsConfig() && m.BMCErr == nil {
-		action, consent := preflight.Install, c.consentOf(p, request)
+		action, consent := preflight.Install, pl.consentOf(p, request)
 		if consent.Installation = r.FormerSystem; wipes {
 			action = preflight.Reinstall
 		}
@@ -205,7 +205,7 @@ func describeOrderedWipe(r store.Node) string {
 
 // judgeMaintenance decides about a machine that waits for a config. Without one, only a new boot gives
 // it its ip.
-func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, request Request) PlanNode {
+func (pl *planner) judgeMaintenance(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	if disk, runs := m.TalosDisk(), m.Probe.Version; disk != "" && runs != "" && p.TalosVersion != "" && runs != p.TalosVersion {
 		f := held(CauseConfigured, "it is in maintenance mode with Talos %s on %s, and a machine config would not install %s over it", runs, disk, p.TalosVersion)
 		f.Hint = "set its talosVersion to " + runs + ", and upgrade it once it has joined; or wipe that disk with --reinstall"
@@ -214,8 +214,8 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 	if m.Known.Fallback != nil && m.TalosDisk() == "" && !p.Reinstall { // its new Talos may lack the driver, and see only other disks
 		return p.refuse(held(CauseConfigured, "it is in maintenance mode since an upgrade, and does not see the disk that it was installed on"))
 	}
-	_, hasConfig, _ := c.configOf(p.node)
-	if c.confirm(p.node, m.Probe) != "" || p.node.IP != "" && p.node.IP != m.Host && !hasConfig {
+	_, hasConfig, _ := pl.env.configOf(p.node)
+	if pl.env.confirm(p.node, m.Probe) != "" || p.node.IP != "" && p.node.IP != m.Host && !hasConfig {
 		return p.decide(ActionInstall, p.howFound())
 	}
 	p.state, p.hardware, p.talosFacts = Maintenance, hardwareOf(m.Probe, m.Record.Hardware, m.Known.HasBeenInstalled()), m.Probe.Facts
@@ -228,10 +228,10 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 		}
 		return p.decide(ActionDone, reason)
 	}
-	if p = p.permitted(m, preflight.Configure, c.consentOf(p, request)); p.failure != nil {
+	if p = p.permitted(m, preflight.Configure, pl.consentOf(p, request)); p.failure != nil {
 		return p
 	}
-	if p = c.judgeInstallDisk(p, m.Probe.Disks); p.failure != nil {
+	if p = pl.judgeInstallDisk(p, m.Probe.Disks); p.failure != nil {
 		return p
 	}
 	if disk := m.TalosDisk(); disk != "" {
@@ -244,7 +244,7 @@ func (c *Controller) judgeMaintenance(p PlanNode, m *observation.Machine, reques
 }
 
 // judgeSilent decides about a machine on which no Talos was found.
-func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Request) PlanNode {
+func (pl *planner) judgeSilent(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	if doubt := personNeeded(p); request.Automatic && doubt != "" {
 		f := held(CauseIdentity, "it is powered on, and %s: installing it needs manual approval", doubt)
 		f.Hint = "check who owns the machine; to install it, run " + advice.Install.Of(p.Cluster, p.Node).Inline()
@@ -262,7 +262,7 @@ func (c *Controller) judgeSilent(p PlanNode, m *observation.Machine, request Req
 		return p.refuseLeftOff(r)
 	}
 	p.unknown, p.lastCause = m.MayBeInUse(), Cause(r.Cause)
-	if p = p.permitted(m, preflight.Install, c.consentOf(p, request)); p.failure != nil {
+	if p = p.permitted(m, preflight.Install, pl.consentOf(p, request)); p.failure != nil {
 		return p
 	}
 	reason := p.howFound()
@@ -326,10 +326,10 @@ func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 }
 
 // consentOf returns what a request allows for a node.
-func (c *Controller) consentOf(p PlanNode, request Request) preflight.Consent {
+func (pl *planner) consentOf(p PlanNode, request Request) preflight.Consent {
 	return preflight.Consent{
 		Installation: p.installation(), Volumes: request.WipeVolumes, DataLoss: request.AcceptDataLoss || p.beforeEtcd,
-		OtherDisks: p.Reinstall && c.canSweep(p.node, p.Until), InUse: request.risksUse(),
+		OtherDisks: p.Reinstall && pl.env.canSweep(p.node, p.Until), InUse: request.risksUse(),
 	}
 }
 

@@ -27,7 +27,7 @@ func TestAMachineThatAnInterruptedReinstallSwitchedOffIsLeftToAPerson(t *testing
 			Known:  machines.Found{Machine: store.Machine{ConfiguredBy: "r0"}},
 			Record: store.Node{Run: "r1", State: string(Armed), Step: string(at)},
 		}
-		p := new(Controller).judgeSilent(PlanNode{Cluster: "b", Node: "node-1", installedBy: "r0"}, m, Request{})
+		p := (&planner{env: &environment{}}).judgeSilent(PlanNode{Cluster: "b", Node: "node-1", installedBy: "r0"}, m, Request{})
 		wasToBeWiped := at != stepNone
 		if p.Action != ActionHold || !strings.Contains(p.Reason, want) || strings.Contains(p.Hint, "--reinstall") != wasToBeWiped {
 			t.Errorf("after step %q: %s, %q; %s", at, p.Action, p.Reason, p.Hint)
@@ -37,13 +37,12 @@ func TestAMachineThatAnInterruptedReinstallSwitchedOffIsLeftToAPerson(t *testing
 
 func TestEachSkippedNodeGetsItsOwnReason(t *testing.T) {
 	t.Parallel()
-	c := new(Controller)
-	c.opts.Site = "east"
+	pl := &planner{env: &environment{opts: Options{Site: "east"}}}
 	outdated := &observation.Machine{System: observation.Configured}
 	outdated.Running.Version = "v1.14.1"
 	skipped := map[string]PlanNode{
-		"install is not true": c.judge(t.Context(), inventory.Node{}, nil, Request{}, ""),
-		`"west"`:              c.judge(t.Context(), inventory.Node{Install: true, Labels: map[string]string{SiteLabel: "west"}}, nil, Request{}, ""),
+		"install is not true": pl.judge(t.Context(), inventory.Node{}, nil, Request{}, ""),
+		`"west"`:              pl.judge(t.Context(), inventory.Node{Install: true, Labels: map[string]string{SiteLabel: "west"}}, nil, Request{}, ""),
 		"upgrade --cluster b": judgeConfigured(PlanNode{Until: UntilMaintenance, node: inventory.Node{Cluster: "b", Install: true, TalosVersion: "v1.14.2"}}, outdated),
 		"run r1":              judgeConfigured(PlanNode{}, &observation.Machine{Record: store.Node{Run: "r1", State: string(Maintenance)}}),
 	}
@@ -64,7 +63,7 @@ func TestI6ARefusalNamesTheInterruptedRunThatLeftTheMachineOff(t *testing.T) {
 			BMC:    bmc.Identity{PowerState: power},
 			Record: store.Node{Run: "run-17", State: string(Armed), Step: string(stepOff)},
 		}
-		p := new(Controller).judge(t.Context(), invalid, m, Request{}, "run-17")
+		p := (&planner{env: &environment{}}).judge(t.Context(), invalid, m, Request{}, "run-17")
 		if p.Cause != CauseArguments || strings.Contains(p.Reason, "run-17") != want {
 			t.Errorf("with power %s: %s: %s", power, p.Cause, p.Reason)
 		}

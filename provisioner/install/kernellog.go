@@ -11,12 +11,12 @@ import (
 
 // allReported returns a fleet with everything that BMCs have reported, also to earlier processes.
 // It is only for reading. Before a machine is changed, its BMC is asked again (I1).
-func (c *Controller) allReported() (*observation.Fleet, error) {
-	fleet := observation.NewFleet(c.current().Nodes)
-	if c.opts.Store == nil {
+func (env *environment) allReported() (*observation.Fleet, error) {
+	fleet := observation.NewFleet(env.current().Nodes)
+	if env.opts.Store == nil {
 		return fleet, nil
 	}
-	records, err := c.opts.Store.Nodes("")
+	records, err := env.opts.Store.Nodes("")
 	for _, r := range records {
 		fleet.Learn(recordID(r), r.Facts)
 	}
@@ -26,11 +26,11 @@ func (c *Controller) allReported() (*observation.Fleet, error) {
 // KernelLog returns the newest lines of the kernel log of the node at a host, in maintenance or
 // configured. Nothing of it is stored.
 func (c *Controller) KernelLog(ctx context.Context, n inventory.Node, host string) ([]string, error) {
-	known, err := c.allReported()
+	known, err := c.env.allReported()
 	if err != nil {
 		return nil, err
 	}
-	lines, err := c.opts.Prober.MaintenanceLog(ctx, host, func(o talos.Observation) error {
+	lines, err := c.env.opts.Prober.MaintenanceLog(ctx, host, func(o talos.Observation) error {
 		if known.IsNode(n, o.Facts) {
 			return nil
 		}
@@ -39,5 +39,5 @@ func (c *Controller) KernelLog(ctx context.Context, n inventory.Node, host strin
 	if !errors.Is(err, talos.ErrNotInMaintenance) {
 		return lines, err
 	}
-	return c.adminOf(n).KernelLog(ctx, host)
+	return c.env.adminOf(n).KernelLog(ctx, host)
 }

@@ -123,7 +123,7 @@ func (l *lab) controllerOver(state *store.Store) *Controller {
 	}
 	c = made
 	if l.onRecord != nil {
-		c.saveRecord = func(r store.Node, e store.Event, machines ...store.Machine) error {
+		c.env.saveRecord = func(r store.Node, e store.Event, machines ...store.Machine) error {
 			return l.onRecord(func() error { return state.Record(r, e, machines...) }, r)
 		}
 	}

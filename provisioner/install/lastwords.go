@@ -24,16 +24,16 @@ type recording struct {
 }
 
 // startRecording is called before the power-on, so that the firmware's first line is in it.
-func (n *node) startRecording(ctx context.Context) {
-	n.stopRecording()
-	n.recording = recording{stop: n.session.RecordConsole(ctx), token: n.currentToken()}
+func (bs *bmcSession) startRecording(ctx context.Context) {
+	bs.stopRecording()
+	bs.recording = recording{stop: bs.current.RecordConsole(ctx), token: bs.node.trace.currentToken()}
 }
 
-func (n *node) stopRecording() {
-	if n.recording.stop != nil {
-		n.recording.stop()
+func (bs *bmcSession) stopRecording() {
+	if bs.recording.stop != nil {
+		bs.recording.stop()
 	}
-	n.recording = recording{}
+	bs.recording = recording{}
 }
 
 // inBoot reports whether a state lies between the power-on and maintenance.
@@ -41,32 +41,34 @@ func inBoot(s State) bool { return s == PowerCycled || s == Booting }
 
 // endBoot ends the recording if a boot ends with the next state. The record keeps the last words of a
 // boot that has failed until one succeeds.
-func (n *node) endBoot(ctx context.Context, next State) {
+func (bs *bmcSession) endBoot(ctx context.Context, next State) {
+	n := bs.node
+
 	switch {
 	case inBoot(next):
 		return
 	case next.Rank() >= Maintenance.Rank() && !next.GivenUp():
 		n.amend(func(r *store.Node) { r.LastWords = nil })
 	case inBoot(n.State()):
-		words := n.askWitness(ctx)
+		words := bs.askWitness(ctx)
 		n.amend(func(r *store.Node) { r.LastWords = words })
 	}
-	n.stopRecording()
+	bs.stopRecording()
 }
 
-func (n *node) askWitness(ctx context.Context) (words []string) {
+func (bs *bmcSession) askWitness(ctx context.Context) (words []string) {
 	ctx, cancel := context.WithTimeout(ctx, bootReadTimeout)
 	defer cancel()
-	err := n.readBMC(ctx, func(b BMC) error {
+	err := bs.read(ctx, func(b BMC) error {
 		if w, can := b.(witness); can {
 			for _, line := range w.LastWords(ctx) {
-				words = append(words, withoutSecrets(line, n.recording.token))
+				words = append(words, withoutSecrets(line, bs.recording.token))
 			}
 		}
 		return nil
 	})
 	if err != nil {
-		n.c.opts.Log.Info("could not read the last console output from the BMC", "node", n.ID(), "error", err)
+		bs.node.env.opts.Log.Info("could not read the last console output from the BMC", "node", bs.node.ID(), "error", err)
 	}
 	return words
 }

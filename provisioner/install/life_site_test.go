@@ -159,7 +159,7 @@ func (c configs) Render(inventory.Node) (machineconfig.Config, bool, error) {
 
 // inLife returns a controller in the middle of a run over the boards node-1 and node-2. Both are
 // control planes of cluster a in the given state, and belong to s.
-func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, second *node) {
+func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, second *pipeline) {
 	t.Helper()
 	config, err := machineconfig.Parse([]byte(controlPlaneConfig))
 	if err != nil {
@@ -172,26 +172,26 @@ func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, 
 	t.Cleanup(func() { _ = state0.Close() })
 	boards := map[string]identity.Facts{"node-1": board1, "node-2": board2}
 	c = atWork(t, state, at)
-	c.inventory.Nodes = c.inventory.Nodes[:2]
-	c.opts.Store, c.saveRecord = state0, state0.Record
-	c.opts.Prober, c.inventory.Configs, c.opts.PollInterval = s, configs{config}, time.Millisecond
-	c.maintenance = adaptProber(s)
-	c.opts.Budgets.InstallTimeout, c.opts.Budgets.ReadyTimeout = time.Hour, time.Hour
-	c.inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
-	c.opts.Dial = func(_ context.Context, n inventory.Node) (BMC, error) { return bmcOf{s, boards[n.Name]}, nil }
-	for i := range c.inventory.Nodes {
-		c.inventory.Nodes[i].Install = true
+	c.env.inventory.Nodes = c.env.inventory.Nodes[:2]
+	c.env.opts.Store, c.env.saveRecord = state0, state0.Record
+	c.env.opts.Prober, c.env.inventory.Configs, c.env.opts.PollInterval = s, configs{config}, time.Millisecond
+	c.env.maintenance = adaptProber(s)
+	c.env.opts.Budgets.InstallTimeout, c.env.opts.Budgets.ReadyTimeout = time.Hour, time.Hour
+	c.env.inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
+	c.env.opts.Dial = func(_ context.Context, n inventory.Node) (BMC, error) { return bmcOf{s, boards[n.Name]}, nil }
+	for i := range c.env.inventory.Nodes {
+		c.env.inventory.Nodes[i].Install = true
 	}
-	for _, n := range c.nodes {
+	for _, n := range c.env.active.nodes {
 		entry := PlanNode{Reinstall: true}.approved(approval.Machine{}, false)
 		entry.Node = n.Name
 		n.run.Approved = &approval.Plan{Machines: []approval.Machine{entry}, Etcd: &approval.EtcdBootstrap{}}
-		n.run.observer = c.observer(machines.Told(nil, nil))
+		n.run.observer = c.env.observer(machines.Told(nil, nil))
 		n.config, n.admin, n.goal = config, adaptAdmin(s), UntilReady
 		n.BMC.Address = "10.9.9.9"
 		n.record.Since, n.record.SeenInMaintenance = time.Now(), true
 	}
-	return c, c.nodes["a/node-1"], c.nodes["a/node-2"]
+	return c, pipelineOf(c, "a/node-1"), pipelineOf(c, "a/node-2")
 }
 
 // maintenanceOf returns what a board in maintenance shows.

@@ -36,7 +36,7 @@ func TestAMaintenanceThatFollowsAConfigIsNamed(t *testing.T) {
 			}
 			_, n, _ := inLife(t, s, Configured, tt.at)
 			n.record.Since = time.Now().Add(-tt.since)
-			got, err := n.lookInstalled(t.Context())
+			got, err := n.diskBoot.lookInstalled(t.Context())
 			got.Message = ""
 			if !cmp.Equal(got, tt.want) || causeOf(err) != tt.cause {
 				t.Errorf("%+v, %v; want %+v, cause %q", got, err, tt.want, tt.cause)
@@ -52,7 +52,7 @@ func TestANodeInTheSubnetsOfItsClusterIsRefusedByThePlan(t *testing.T) {
 	c, n, _ := inLife(t, &site{}, Pending, stepNone)
 	for ip, cause := range map[string]Cause{"10.98.0.11": CauseMachineConfig, "10.0.0.1": ""} {
 		n.IP = ip
-		_, _, failure := c.goalOf(n.Node, UntilReady)
+		_, _, failure := c.planner.goalOf(n.Node, UntilReady)
 		if cause == "" && failure != nil || cause != "" && (failure == nil || failure.Cause != cause || !strings.Contains(failure.Err.Error(), "service subnet 10.96.0.0/12")) {
 			t.Errorf("%s: %v, want cause %q", ip, failure, cause)
 		}
@@ -73,7 +73,7 @@ func TestAConfigWhoseAnswerIsLostIsNotSentTwiceToANodeThatTookIt(t *testing.T) {
 			s := &site{answers: map[string]talos.Observation{"10.0.0.1": maintenanceOf(board1)}, applied: []error{answer}}
 			_, n, _ := inLife(t, s, Maintenance, stepApplying)
 			n.goal = UntilInstalled
-			next, err := n.apply(t.Context())
+			next, err := n.configuration.apply(t.Context())
 			if err != nil || next.State != Configured || next.Step != stepUnsure {
 				t.Fatalf("after the apply: %+v, %v; want Configured, unsure", next, err)
 			}
@@ -81,7 +81,7 @@ func TestAConfigWhoseAnswerIsLostIsNotSentTwiceToANodeThatTookIt(t *testing.T) {
 				t.Fatal(err)
 			}
 			s.running = map[string]talos.Running{"10.0.0.1": etcdOf(board1, true)} // it had taken its config
-			if err := n.live(t.Context()); err != nil || n.State() != Installed || s.applies != 1 {
+			if err := n.drive(t.Context()); err != nil || n.State() != Installed || s.applies != 1 {
 				t.Errorf("%v: %s (%s) after %d applies, want Installed after one", err, n.State(), n.snapshot().Error, s.applies)
 			}
 		})
@@ -107,7 +107,7 @@ func TestAnOverrideThatTheBMCKeptIsTakenBackBeforeAnythingIsWritten(t *testing.T
 			t.Parallel()
 			s := &site{answers: map[string]talos.Observation{"10.0.0.1": maintenanceOf(board1)}, override: tt.override, kept: tt.kept}
 			_, n, _ := inLife(t, s, Maintenance, stepNone)
-			_, err := configure(t.Context(), n)
+			_, err := n.configuration.configure(t.Context())
 			if causeOf(err) != tt.cause || s.disarms != tt.disarms || s.dryRuns != tt.dryRuns || s.applies != 0 {
 				t.Errorf("%v, %d disarms, %d dry runs, %d applies; want cause %q, %d, %d, 0", err, s.disarms, s.dryRuns, s.applies, tt.cause, tt.disarms, tt.dryRuns)
 			}
@@ -119,7 +119,7 @@ func TestWarningsOfTalosAboutAMachineConfigAreShown(t *testing.T) {
 	t.Parallel()
 	s := &site{answers: map[string]talos.Observation{"10.0.0.1": maintenanceOf(board1)}, warnings: []string{".machine.disks is deprecated"}}
 	_, n, _ := inLife(t, s, Maintenance, stepNone)
-	next, err := configure(t.Context(), n)
+	next, err := n.configuration.configure(t.Context())
 	if want := "machine config passed the dry run; installing Talos to /dev/vda; Talos warns: .machine.disks is deprecated"; err != nil || next.Message != want {
 		t.Errorf("got %q, %v; want %q", next.Message, err, want)
 	}
@@ -134,7 +134,7 @@ func TestI5AMachineThatTakesTheAddressMeanwhileGetsNoConfig(t *testing.T) {
 			neighbour := maintenanceOf(board2)
 			s := &site{answers: map[string]talos.Observation{"10.0.0.1": maintenanceOf(board1)}, present: &neighbour}
 			_, n, _ := inLife(t, s, Maintenance, at)
-			_, err := configure(t.Context(), n)
+			_, err := n.configuration.configure(t.Context())
 			if causeOf(err) != CauseWrongMachine || s.dryRuns+s.applies != 0 {
 				t.Errorf("%v, %d dry runs, %d applies; want %q and none", err, s.dryRuns, s.applies, CauseWrongMachine)
 			}
@@ -154,7 +154,7 @@ func TestIssue11661ANodeWithoutAStaticAddressIsFoundByItsNewLease(t *testing.T) 
 	if diff := cmp.Diff([]string{installed, inMaintenance}, n.hosts()); diff != "" {
 		t.Errorf("where it is looked for (-want +got):\n%s", diff)
 	}
-	if err := n.live(t.Context()); err != nil || n.State() != Installed || n.snapshot().Address != installed {
+	if err := n.drive(t.Context()); err != nil || n.State() != Installed || n.snapshot().Address != installed {
 		t.Errorf("%v: %s at %q, want it Installed at %s", err, n.State(), n.snapshot().Address, installed)
 	}
 }
@@ -194,13 +194,13 @@ func TestI6EtcdIsBootstrappedOnlyWhenEveryControlPlaneIsKnownToHaveNone(t *testi
 				members: map[string]bool{"10.0.0.2": tt.member},
 			}
 			c, n, other := inLife(t, s, Installed, stepNone)
-			c.inventory.Nodes[1].NTP = "10.40.0.9"
+			c.env.inventory.Nodes[1].NTP = "10.40.0.9"
 			other.record.State, other.record.Step, other.record.SeenInMaintenance = string(tt.other), string(tt.at), tt.seen
-			if err := n.bootstrap(t.Context()); err != nil {
+			if err := n.join.etcd.bootstrap(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if len(s.bootstraps) != tt.asked || (tt.waits == "") != (n.bootstrapWaits == "") || !strings.Contains(n.bootstrapWaits, tt.waits) {
-				t.Errorf("bootstrapped %v, waits for %q; want %d times, %q", s.bootstraps, n.bootstrapWaits, tt.asked, tt.waits)
+			if len(s.bootstraps) != tt.asked || (tt.waits == "") != (n.join.etcd.obstacle == "") || !strings.Contains(n.join.etcd.obstacle, tt.waits) {
+				t.Errorf("bootstrapped %v, waits for %q; want %d times, %q", s.bootstraps, n.join.etcd.obstacle, tt.asked, tt.waits)
 			}
 		})
 	}
@@ -212,14 +212,14 @@ func TestI6AFailedBootstrapIsRememberedByTheOthers(t *testing.T) {
 	t.Parallel()
 	s := &site{running: map[string]talos.Running{"10.0.0.1": etcdOf(board1, true), "10.0.0.2": etcdOf(board2, true)}}
 	_, first, second := inLife(t, s, Installed, stepNone)
-	if err := first.bootstrap(t.Context()); err != nil {
+	if err := first.join.etcd.bootstrap(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := first.Fail(t.Context(), failed(CauseNotReady, "it took too long")); err != nil {
 		t.Fatal(err)
 	}
 	delete(s.running, "10.0.0.1") // nobody can ask it now
-	if err := second.bootstrap(t.Context()); err != nil {
+	if err := second.join.etcd.bootstrap(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]string{"10.0.0.1"}, s.bootstraps); diff != "" {
@@ -248,7 +248,7 @@ func TestAnInstalledNodeWaitsForTheControlPlanesThatAreOnTheirWay(t *testing.T) 
 			_, n, other := inLife(t, &site{}, Installed, stepNone)
 			n.record.Since = time.Now().Add(-2 * time.Hour)
 			other.record.State, other.record.Since = string(tt.other), time.Now().Add(-tt.since)
-			if _, err := n.readyFailed(t.Context()); (err != nil) != tt.fails {
+			if _, err := n.join.readyFailed(t.Context()); (err != nil) != tt.fails {
 				t.Errorf("%v, want a failure: %t", err, tt.fails)
 			}
 		})

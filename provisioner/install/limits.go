@@ -35,21 +35,27 @@ func (b Budgets) withDefaults() Budgets {
 // SetLimits replaces the limits. A deadline that is already running keeps its old limit until the
 // next step of its node.
 func (c *Controller) SetLimits(power Power, budgets Budgets) {
-	c.mu.Lock()
-	c.opts.Power, c.opts.Budgets = power, budgets.withDefaults()
-	c.mu.Unlock()
-	c.powerCycles.SetLimits(power)
-	c.powerOns.SetLimits(power.steady())
+	c.env.setLimits(power, budgets)
+	c.gate.powerCycles.SetLimits(power)
+	c.gate.powerOns.SetLimits(power.steady())
 }
 
-func (c *Controller) budgets() Budgets {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.opts.Budgets
+func (env *environment) setLimits(power Power, budgets Budgets) {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+
+	env.opts.Power = power
+	env.opts.Budgets = budgets.withDefaults()
 }
 
-func (c *Controller) power() Power {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.opts.Power
+func (env *environment) budgets() Budgets {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	return env.opts.Budgets
+}
+
+func (env *environment) power() Power {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	return env.opts.Power
 }

@@ -17,19 +17,21 @@ import (
 // This file asks the BMC what a silent machine is doing.
 
 // examineMachine leaves unknown what the BMC does not tell. It reads the log since a time.
-func examineMachine(ctx context.Context, n *node, since time.Time, more ...bmcreport.Topic) bmcreport.Reading {
+func (bs *bmcSession) examineMachine(ctx context.Context, since time.Time, more ...bmcreport.Topic) bmcreport.Reading {
+	n := bs.node
+
 	if n.manual {
 		return bmcreport.Reading{}
 	}
 
-	n.closeBMC(ctx)
+	bs.close(ctx)
 
 	q := bmcreport.AskWhyDown(since)
 	q.Topics = append(q.Topics, more...)
 
-	reading, err := n.c.bmcs().Examine(ctx, n.Node, q)
+	reading, err := n.env.bmcs().Examine(ctx, n.Node, q)
 	if err != nil {
-		n.c.opts.Log.Info("could not query the BMC for boot progress", "node", n.ID(), "error", err)
+		n.env.opts.Log.Info("could not query the BMC for boot progress", "node", n.ID(), "error", err)
 	}
 
 	n.notePower(bmc.PowerState(reading.Power))
@@ -38,16 +40,18 @@ func examineMachine(ctx context.Context, n *node, since time.Time, more ...bmcre
 }
 
 // awaitUpdate starts the node's turn again when its firmware update has ended (I30). Other nodes may use its slot meanwhile.
-func awaitUpdate(ctx context.Context, n *node, running *power.UpdateError) (transition, error) {
-	n.closeBMC(ctx)
-	n.freeCycleSlot()
+func (tn *turns) awaitUpdate(ctx context.Context, running *power.UpdateError) (transition, error) {
+	n := tn.node
+
+	tn.bmc.close(ctx)
+	tn.freeCycleSlot()
 
 	limit := bmcreport.UpdateTimeouts * n.bootTimeout()
 	if err := n.tell(fmt.Sprintf("waiting up to %s: %v", limit, running)); err != nil {
 		return transition{}, err
 	}
 
-	if err := n.c.bmcs().AwaitUpdate(ctx, n.Node, running, n.bootTimeout()); err != nil {
+	if err := n.env.bmcs().AwaitUpdate(ctx, n.Node, running, n.bootTimeout()); err != nil {
 		return transition{}, explainUpdate(n, err)
 	}
 
@@ -67,10 +71,10 @@ func awaitOwnBoot(ctx context.Context, n *node) error {
 	}
 
 	for deadline := time.Now().Add(n.bootTimeout()); time.Now().Before(deadline); {
-		if n.c.opts.Prober.Probe(ctx, n.host()).State != talos.Unreachable {
+		if n.env.opts.Prober.Probe(ctx, n.host()).State != talos.Unreachable {
 			return nil
 		}
-		if err := clock.Sleep(ctx, n.c.opts.PollInterval); err != nil {
+		if err := clock.Sleep(ctx, n.env.opts.PollInterval); err != nil {
 			return err
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/pxe/httpboot"
 )
 
 // For a machine without a BMC, a person takes the place of the power cycle. Nothing tells whether it is off, or
@@ -24,8 +23,21 @@ const personTimeout = time.Hour
 
 const personHint = "power it on or restart it, and let it boot from the network"
 
+// manualStart is the phase that takes the place of powerCycle for a machine without a BMC.
+type manualStart struct {
+	node    *node
+	permits *permits
+	turns   *turns
+	gate    *powerGate
+	proofs  *outletProofs
+	// probe confirms a machine that a person has booted into maintenance mode.
+	probe phase
+
+	outlet switched
+}
+
 // judgeManual completes the decision about a node without a BMC.
-func (c *Controller) judgeManual(p PlanNode, m *observation.Machine, request Request) PlanNode {
+func (pl *planner) judgeManual(p PlanNode, m *observation.Machine, request Request) PlanNode {
 	if p.Action == ActionSkip {
 		return p
 	}
@@ -35,7 +47,7 @@ func (c *Controller) judgeManual(p PlanNode, m *observation.Machine, request Req
 	driven := p.node.Power.Driver != ""
 	switch {
 	case p.Action == ActionResume && driven && (State(p.record.State) != Armed || step(p.record.Step) == stepSwitching):
-		return c.judgeOutlet(p, m)
+		return pl.judgeOutlet(p, m)
 	case p.Action == ActionResume && step(p.record.Step) == stepSwitching:
 		f := held(CauseNoBMC, "run %s was switching its outlet, and its power driver has since been removed", p.record.Run)
 		f.Hint = "restore its power.driver; without it, check that the machine is on, then retry"
@@ -55,7 +67,7 @@ func (c *Controller) judgeManual(p PlanNode, m *observation.Machine, request Req
 		f.Hint = "run " + advice.Install.Of(p.Cluster, p.Node).Inline()
 		return p.refuse(f)
 	case driven:
-		return c.judgeOutlet(p, m)
+		return pl.judgeOutlet(p, m)
 	case request.Automatic:
 		f := held(CauseNoBMC, "it has no bmc.address, so it is unknown whether it is in use, and it must be powered on manually")
 		f.Hint = "give the node a bmc.address, or run " + advice.Install.Of(p.Cluster, p.Node).Inline() + " and power it on"
@@ -81,36 +93,28 @@ func awaitsCaller(r store.Node) bool {
 	return AsksPerson(r) || State(r.State) == Armed && step(r.Step) == stepSwitching
 }
 
-func (n *node) patience() time.Duration { return max(personTimeout, n.bootTimeout()) }
+func (ms *manualStart) patience() time.Duration { return max(personTimeout, ms.node.bootTimeout()) }
 
 // askPerson returns the transition that asks for the machine to be switched on.
-func (n *node) askPerson(hint string) transition {
-	n.freeCycleSlot()
-	n.forgetRequests()
-	n.c.fleet.Learn(n.ID(), identity.Facts{}) // only its file counts, because its board may have been replaced
+func (ms *manualStart) askPerson(hint string) transition {
+	n := ms.node
+
+	ms.turns.freeCycleSlot()
+	n.trace.forgetRequests()
+	n.env.fleet.Learn(n.ID(), identity.Facts{}) // only its file counts, because its board may have been replaced
 	if n.reinstall && n.snapshot().ToldToWipe.IsZero() {
 		hint += "; it wipes its disk and reboots, and must then boot from the network again"
 	}
 	return transition{
 		State: Armed, Step: stepAsking,
-		Message: fmt.Sprintf("waiting for an operator until %s: %s", time.Now().Add(n.patience()).Format("15:04 MST"), hint),
+		Message: fmt.Sprintf("waiting for an operator until %s: %s", time.Now().Add(ms.patience()).Format("15:04 MST"), hint),
 	}
-}
-
-// noteCaller notes the first machine that asks for the script of a node that waits for a person.
-func (n *node) noteCaller(r httpboot.Request) {
-	n.mu.Lock()
-	if !r.Head && n.seen.caller == nil {
-		n.seen.caller = &r.Facts
-	}
-	n.mu.Unlock()
-	n.wake()
 }
 
 // awaitPerson is the step of Armed that waits for a person.
-func awaitPerson(ctx context.Context, n *node) (transition, error) {
-	patience := n.patience()
-	next, err := n.awaitCaller(ctx, patience, func(context.Context) error { return nil })
+func (ms *manualStart) awaitPerson(ctx context.Context) (transition, error) {
+	patience := ms.patience()
+	next, err := ms.awaitCaller(ctx, patience, func(context.Context) error { return nil })
 	if errors.Is(err, errNoCaller) {
 		err = failed(CauseNotSwitchedOn, "it has no BMC, and its machine did not request its script within %s", patience)
 	}
@@ -120,7 +124,9 @@ func awaitPerson(ctx context.Context, n *node) (transition, error) {
 var errNoCaller = errors.New("the machine did not request its script")
 
 // awaitCaller waits until the machine asks for its script, or is in maintenance. An error of check ends the wait.
-func (n *node) awaitCaller(ctx context.Context, patience time.Duration, check func(context.Context) error) (transition, error) {
+func (ms *manualStart) awaitCaller(ctx context.Context, patience time.Duration, check func(context.Context) error) (transition, error) {
+	n := ms.node
+
 	over := time.NewTimer(patience)
 	defer over.Stop()
 	poll := time.NewTicker(n.pace())
@@ -129,29 +135,29 @@ func (n *node) awaitCaller(ctx context.Context, patience time.Duration, check fu
 		if err := check(ctx); err != nil {
 			return transition{}, err
 		}
-		caller := n.observed().caller // the preflight must be newer than the request
-		if err := n.permitCycle(ctx); err != nil {
+		caller := n.trace.observed().caller // the preflight must be newer than the request
+		if err := ms.permits.permitCycle(ctx); err != nil {
 			return transition{}, err
 		}
 		if n.controlPlane {
 			n.run.waitedForPerson.Store(new(time.Now()))
 		}
 		if caller != nil {
-			return n.admit(ctx, *caller)
+			return ms.admit(ctx, *caller)
 		}
-		if n.permit.Machine().System == observation.Maintenance {
-			n.rememberAddress(n.permit.Machine().Host, "")
-			if next, err := n.probe(ctx); err != nil || next.State != "" {
+		if ms.permits.permit.Machine().System == observation.Maintenance {
+			n.rememberAddress(ms.permits.permit.Machine().Host, "")
+			if next, err := ms.probe(ctx); err != nil || next.State != "" {
 				return next, err
 			}
 		}
 		select {
 		case <-ctx.Done():
 			return transition{}, ctx.Err()
-		case <-n.notify:
+		case <-n.trace.notify:
 		case <-poll.C:
 		case <-over.C:
-			if refused := n.observed().refused; refused != "" {
+			if refused := n.trace.observed().refused; refused != "" {
 				return transition{}, failed(CauseIdentity, "a machine that requested its install script was sent to its own disk: %s", refused)
 			}
 			return transition{}, errNoCaller
@@ -161,22 +167,24 @@ func (n *node) awaitCaller(ctx context.Context, patience time.Duration, check fu
 
 // admit lets the machine that has asked have its script. From here on, what its firmware has shown stands for
 // the report of a BMC, so no other machine gets the script or is confirmed (I3, I5).
-func (n *node) admit(ctx context.Context, caller identity.Facts) (transition, error) {
+func (ms *manualStart) admit(ctx context.Context, caller identity.Facts) (transition, error) {
+	n := ms.node
+
 	var left string
 	if n.mustLeaveEtcd() {
-		switch by, err := n.removeMember(ctx); {
+		switch by, err := ms.permits.removeMember(ctx); {
 		case err != nil:
 			return transition{}, failed(CauseEtcd, "%w; it was not wiped", err)
 		case by != "":
 			left = "; " + by + " removed it from etcd"
 		}
 	}
-	n.c.fleet.Learn(n.ID(), caller)
+	n.env.fleet.Learn(n.ID(), caller)
 	n.amend(func(r *store.Node) { r.Facts, r.StageSince = caller, time.Now() })
 	if AsksPerson(n.snapshot()) { // a power driver has counted its attempt before
 		n.countAttempt()
-		n.c.powerOns.Note(time.Now(), n.powerGroups()...) // machines with a BMC make room for it (I10)
+		ms.gate.powerOns.Note(time.Now(), n.powerGroups()...) // machines with a BMC make room for it (I10)
 	}
 	n.renewToken()
-	return transition{State: PowerCycled, Message: fmt.Sprintf("was powered on, attempt %d of %d%s", n.snapshot().Attempts, n.c.budgets().Attempts, left)}, nil
+	return transition{State: PowerCycled, Message: fmt.Sprintf("was powered on, attempt %d of %d%s", n.snapshot().Attempts, n.env.budgets().Attempts, left)}, nil
 }

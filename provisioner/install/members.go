@@ -14,8 +14,8 @@ import (
 const nodesTimeout = 5 * time.Second
 
 // listNodes implements observation.Observer.Nodes. The kubeconfig is never stored (I9).
-func (c *Controller) listNodes(ctx context.Context, n inventory.Node, controlPlane string) ([]observation.Registration, error) {
-	kubeconfig, err := c.adminOf(n).Kubeconfig(ctx, controlPlane)
+func (env *environment) listNodes(ctx context.Context, n inventory.Node, controlPlane string) ([]observation.Registration, error) {
+	kubeconfig, err := env.adminOf(n).Kubeconfig(ctx, controlPlane)
 	if err != nil {
 		return nil, err
 	}

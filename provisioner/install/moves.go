@@ -5,20 +5,6 @@ import (
 	"strings"
 )
 
-// handlers has one handler for each state that does not end a run.
-func handlers() map[State]handler {
-	return map[State]handler{
-		Pending:     withTurn(identify),
-		Identified:  arm,
-		Armed:       withTurn(powerCycle),
-		PowerCycled: awaitMaintenance,
-		Booting:     awaitMaintenance,
-		Maintenance: configure,
-		Configured:  awaitInstall,
-		Installed:   thenAwaitWorkloads(awaitReady),
-	}
-}
-
 // move is one arrow of the state machine.
 type move struct {
 	from State

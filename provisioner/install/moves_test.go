@@ -15,7 +15,7 @@ func TestEveryStateHasAHandlerAndAWayOut(t *testing.T) {
 			left[m.from] = true
 		}
 	}
-	handled := handlers()
+	handled := newPipeline(&node{}, PlanNode{}, nil, nil).listPhases()
 	states := lifecycle.Installation()
 	for _, state := range states {
 		if state == Ready {

@@ -20,9 +20,9 @@ func judgeNamed(t *testing.T, m *observation.Machine) PlanNode {
 	c, request := l.open(), l.request("a")
 	m.Host, m.Facts = m.Node.IP, l.w.machines[0].facts
 	m.Probe = talos.Observation{State: talos.Maintenance, Stage: "maintenance", Ready: true, Facts: m.Facts}
-	c.fleet.Learn(m.Node.ID(), m.Facts)
+	c.env.fleet.Learn(m.Node.ID(), m.Facts)
 	request.Reinstall[m.Node.ID()] = true
-	return c.judge(t.Context(), m.Node, m, request, "earlier")
+	return c.planner.judge(t.Context(), m.Node, m, request, "earlier")
 }
 
 // I15: A run was interrupted before it wiped a machine, which has then booted its disk.

@@ -54,23 +54,23 @@ func isNeverReady(ctx context.Context, admin wholeAdmin, m *observation.Machine)
 	return m.System == observation.Configured && installingOn(m.Known) != nil && !mayHaveWorked(ctx, admin, m.Host, m.Running)
 }
 
-func observeCluster(ctx context.Context, c *Controller, cluster string, known *machines.Known) ([]*observation.Machine, error) {
-	nodes := c.current().of(cluster)
+func (env *environment) observeCluster(ctx context.Context, cluster string, known *machines.Known) ([]*observation.Machine, error) {
+	nodes := env.current().of(cluster)
 	targets := make([]observation.Target, 0, len(nodes))
 	for _, n := range nodes {
 		targets = append(targets, observation.Target{Node: n, NoBMC: true})
 	}
-	return c.observer(known).Observe(ctx, targets...)
+	return env.observer(known).Observe(ctx, targets...)
 }
 
 // hasNeverWorked reports whether no node of a cluster has been Ready. Only then may the members of its etcd restart together.
-func hasNeverWorked(ctx context.Context, c *Controller, cluster string, known *machines.Known) bool {
-	observed, err := observeCluster(ctx, c, cluster, known)
+func (pl *planner) hasNeverWorked(ctx context.Context, cluster string, known *machines.Known) bool {
+	observed, err := pl.env.observeCluster(ctx, cluster, known)
 	for _, m := range observed {
 		// A worker is silent until a control plane has signed its certificate.
 		unused := m.Known.Installed() == "" || installingOn(m.Known) != nil
 		isNewWorker := m.System == observation.Silent && m.Role == observation.Worker && unused
-		if m.System != observation.Maintenance && !isNewWorker && !isNeverReady(ctx, c.adminOf(m.Node), m) {
+		if m.System != observation.Maintenance && !isNewWorker && !isNeverReady(ctx, pl.env.adminOf(m.Node), m) {
 			return false
 		}
 	}
@@ -78,23 +78,23 @@ func hasNeverWorked(ctx context.Context, c *Controller, cluster string, known *m
 }
 
 // awaitsFirstEtcd reports whether a node still waits for the bootstrap of its cluster, so that its wipe takes nothing from that.
-func awaitsFirstEtcd(ctx context.Context, c *Controller, m *observation.Machine) bool {
-	admin := c.adminOf(m.Node)
+func (pl *planner) awaitsFirstEtcd(ctx context.Context, m *observation.Machine) bool {
+	admin := pl.env.adminOf(m.Node)
 	if showsEtcd(m.Running) || m.Etcd.Member == observation.Yes || !isNeverReady(ctx, admin, m) {
 		return false
 	}
-	return knowsNoEtcd(c, m.Node.Cluster) && !mayHaveFile(ctx, admin, m.Host, etcdData)
+	return pl.env.knowsNoEtcd(m.Node.Cluster) && !mayHaveFile(ctx, admin, m.Host, etcdData)
 }
 
-func knowsNoEtcd(c *Controller, name string) bool {
-	cluster, err := c.registry().Identify(name)
+func (env *environment) knowsNoEtcd(name string) bool {
+	cluster, err := env.registry().Identify(name)
 	return err == nil && cluster.EtcdSince.IsZero()
 }
 
 // explainEtcdHold replaces the advice to bring other control planes back, if none was ever up. A silent node cannot prove that.
-func explainEtcdHold(c *Controller, p PlanNode, m *observation.Machine) PlanNode {
+func (pl *planner) explainEtcdHold(p PlanNode, m *observation.Machine) PlanNode {
 	isNew := m.System == observation.Silent && installingOn(m.Known) != nil && m.Etcd.Member != observation.Yes
-	if p.Cause != CauseEtcd || !isNew || !knowsNoEtcd(c, p.Cluster) {
+	if p.Cause != CauseEtcd || !isNew || !pl.env.knowsNoEtcd(p.Cluster) {
 		return p
 	}
 	f := held(CauseEtcd, "it does not respond, so it cannot show that it has no etcd data; the state knows no etcd of %s", p.Cluster)
@@ -103,7 +103,7 @@ func explainEtcdHold(c *Controller, p PlanNode, m *observation.Machine) PlanNode
 }
 
 // permitChange returns the failure for a node that has been held or swapped since the plan (I15).
-func permitChange(ctx context.Context, n *node) error {
-	_, err := n.preflight(ctx, preflight.Adopt)
+func (pm *permits) permitChange(ctx context.Context) error {
+	_, err := pm.preflight(ctx, preflight.Adopt)
 	return err
 }

@@ -2,17 +2,12 @@ package install
 
 import (
 	"cmp"
-	"context"
 	"reflect"
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/safety/observation"
-	"github.com/talos-provision/provision/internal/safety/power"
-	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
@@ -22,11 +17,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// node is a node while a run works on it. One goroutine (live) drives it, and only this goroutine
-// changes its record. The boot services report requests of the node from other goroutines.
+// node is what all phases of an installation share: the plan's decision, the stored record, and what has been established
+// about the machine. One goroutine drives it, and only that one changes its record.
 type node struct {
 	inventory.Node
-	c   *Controller
+
+	env *environment
 	run *run
 
 	// args is the kernel command line of its install script.
@@ -39,12 +35,12 @@ type node struct {
 	admin  wholeAdmin
 	// reinstall means that a configured Talos on the node may be wiped (I2).
 	reinstall bool
-	// manual means that the machine has no BMC.
-	manual bool
+	// manual means that the machine has no BMC, and hasOutlet that a power driver may switch it.
+	manual, hasOutlet bool
 	// foundEmpty means that the plan found the machine in maintenance.
 	foundEmpty bool
-	// beforeEtcd and comparesLater are as in the plan.
-	beforeEtcd, comparesLater bool
+	// beforeEtcd is as in the plan.
+	beforeEtcd bool
 	// plannedHost is where the plan found it, or looked for it.
 	plannedHost string
 	// bootedOver means that BootOver boots the node. Its installation stays, and it gets no config.
@@ -54,83 +50,35 @@ type node struct {
 	// machine is what the state knew about the machine when the run began.
 	machine machines.Found
 
+	trace bootTrace
+
 	mu     sync.Mutex
 	record store.Node
-	seen   requests
-	// heard means that its machine has asked for a script in this run.
-	heard bool
-	// token is needed to fetch the machine config at the next boot. It is empty if the node does not
-	// fetch its config.
-	token string
-	// newBootMAC belongs to the card that booted, if this process has learnt which one that is.
-	newBootMAC string
-	// notify wakes live after seen has changed. It has room for one value.
-	notify chan struct{}
 
-	// addNodes and then live use the fields below. No other goroutine does.
+	// No other goroutine uses the fields below.
 
 	// machineRecord is what the state is to know about the machine. It has no ID if the run stores
 	// nothing about it.
 	machineRecord store.Machine
-	machineStored bool             // in this run
-	session       *power.Session   // nil if none is open
-	permit        preflight.Permit // for the power cycle that is under way
-	// begun means that this run has switched the machine off, and cycled that this process has switched it on.
-	begun, cycled bool
-	controlPlane  bool           // the machine is one, or may be
-	pulled        bool           // it has pulled its installer
-	volumes       []talos.Volume // on its disks, when it was last seen in maintenance
-	restartDue    bool           // this process has prepared a restart, and has not sent it
-	wasOn         bool           // the machine was on when the session began
-	hasCycleSlot  bool           // of Controller.cycleSlots
-	hasEtcdTurn   bool           // of Controller.etcdTurns
-	// resumeStep is the power-cycle step that the previous process stored. It is cleared after it was
-	// compared with the machine.
-	resumeStep step
-	// lastObstacle says why the node did not go on when it was last asked.
-	lastObstacle string
-	outlet       switched
-	guards       guarded
-	silence      silence
-	recording    recording
-	waiting      waiting
-	configsSent  int
-	// installing is stored with its machine, and may be nil. correction is nil once it is sent.
-	installing        *record.Installing
-	correction        *correction
-	installer         installerWatch
-	toldSilentInstall bool
-	// diskBoot is the wait for the installation and its boot.
-	diskBoot bmcreport.Wait
-	// endingBoot is the ID of the boot that this process has told to end.
-	endingBoot   string
-	lastSighting sighting
-	otherAddress otherAddress
-	searched     time.Time // when it was last looked for at all addresses
-	// bootstrapped means that the etcd of its cluster runs, or was told to bootstrap. Before that,
-	// bootstrapWaits says why it has to wait.
-	bootstrapped   bool
-	bootstrapWaits string
-	bootstrapClaim *store.Claim // nil without the right to bootstrap
+	machineStored bool // in this run
+	// begun means that this run has switched the machine off.
+	begun        bool
+	controlPlane bool           // the machine is one, or may be
+	volumes      []talos.Volume // on its disks, when it was last seen in maintenance
+	// installing is stored with its machine, and may be nil.
+	installing *record.Installing
 }
 
 // newNode makes the node of a run from the plan's decision. It stores nothing.
-func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, error) {
+func (env *environment) newNode(r *run, p PlanNode, known *machines.Known) (*node, error) {
 	n := &node{
-		Node: p.node, c: c, run: r, args: p.KernelArgs, goal: p.Until, defaultGoal: p.defaultGoal, config: p.config, admin: c.adminOf(p.node),
+		Node: p.node, env: env, run: r, args: p.KernelArgs, goal: p.Until, defaultGoal: p.defaultGoal, config: p.config, admin: env.adminOf(p.node),
 		manual: p.Manual, reinstall: p.Reinstall, controlPlane: p.role == observation.ControlPlane, foundEmpty: p.empty, plannedHost: p.host,
-		machine: known.Find(p.node, p.Facts), notify: make(chan struct{}, 1), beforeEtcd: p.beforeEtcd,
+		machine: known.Find(p.node, p.Facts), trace: newBootTrace(), beforeEtcd: p.beforeEtcd, hasOutlet: p.outlet != nil,
 	}
 	n.installing = installingOn(n.machine)
-	if n.installing != nil {
-		n.correction = p.correction
-		n.comparesLater = p.comparesLater
-	}
 	if p.Action != ActionHold && p.Action != ActionFail { // nothing was learnt about nodes that are left alone
 		n.machineRecord = n.machine.Adopt(p.Facts, time.Now())
-	}
-	if p.outlet != nil {
-		n.outlet = switched{Outlet: p.outlet, mayCut: p.Outlet.Cuts}
 	}
 	if p.empty {
 		n.volumes = p.volumes
@@ -141,18 +89,16 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 		n.record.DataWipe = p.DataWipe
 		n.record.LastPowerOn, n.record.Since = past(p.record.LastPowerOn), past(p.record.Since)
 		n.record.StageSince, n.record.ToldToWipe = past(p.record.StageSince), past(p.record.ToldToWipe)
-		if n.State() == Armed {
-			n.resumeStep = step(p.record.Step)
-		} else {
-			n.seen.stage = bootStage(p.record.Step)
+		if n.State() != Armed {
+			n.trace.seen.stage = bootStage(p.record.Step)
 		}
 		if p.Manual {
-			c.fleet.Learn(n.ID(), p.record.Facts) // the machine that was admitted
+			env.fleet.Learn(n.ID(), p.record.Facts) // the machine that was admitted
 		}
-		n.begun = !p.record.MayBeInUse && (p.record.Attempts > 0 || n.resumeStep == stepOff)
+		n.begun = !p.record.MayBeInUse && (p.record.Attempts > 0 || n.findCycleStep() == stepOff)
 		return n, nil
 	}
-	old, err := n.machine.Record(c.opts.Store)
+	old, err := n.machine.Record(env.opts.Store)
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +114,7 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 	if p.Reinstall {
 		n.record.FormerSystem, n.record.FormerVolumes, n.record.DataWipe = p.installation(), systemVolumes(p.volumes), p.DataWipe
 	}
-	continued, err := c.continues(r, n, old)
+	continued, err := env.continues(r, n, old)
 	if err != nil {
 		return nil, err
 	}
@@ -179,6 +125,15 @@ func (c *Controller) newNode(r *run, p PlanNode, known *machines.Known) (*node, 
 		n.record.ToldToWipe = time.Time{} // an earlier order has not wiped it
 	}
 	return n, nil
+}
+
+// findCycleStep returns the step of the power cycle that the record is in, or stepNone.
+func (n *node) findCycleStep() step {
+	if record := n.snapshot(); State(record.State) == Armed {
+		return step(record.Step)
+	}
+
+	return stepNone
 }
 
 // continueRecord keeps what the run has done to the node before it was interrupted.
@@ -197,9 +152,9 @@ func (n *node) continueRecord(old store.Node, p PlanNode) {
 // continues reports whether a run continues what an old record describes. The record must be of
 // this run. It can also be of an unfinished run over another cluster, if the machine's file was
 // moved since.
-func (c *Controller) continues(r *run, n *node, old store.Node) (bool, error) {
+func (env *environment) continues(r *run, n *node, old store.Node) (bool, error) {
 	if former := n.machine.Cluster; old.Run != r.ID && former != n.Cluster {
-		unfinished, err := c.unfinishedRun(former)
+		unfinished, err := env.unfinishedRun(former)
 		return unfinished != "" && old.Run == unfinished, err
 	}
 	return old.Run == r.ID, nil
@@ -209,7 +164,7 @@ func (c *Controller) continues(r *run, n *node, old store.Node) (bool, error) {
 func (n *node) storePlanned(p PlanNode) error {
 	n.notePlan(p)
 	if n.machineRecord.ID != "" && p.Reinstall {
-		if err := n.machine.AdoptStale(n.c.opts.Store); err != nil {
+		if err := n.machine.AdoptStale(n.env.opts.Store); err != nil {
 			return err
 		}
 	}
@@ -223,7 +178,7 @@ func (n *node) storePlanned(p PlanNode) error {
 	case ActionHold, ActionFail:
 		return n.giveUp(p.failure) // it does not count for --max-failures, because the person who confirmed the plan saw it
 	case ActionResume:
-		if n.correction != nil {
+		if n.installing != nil && p.correction != nil {
 			n.amend(func(r *store.Node) { r.Since = time.Now() })
 			return n.saveTransition(transition{State: p.state, Message: p.Reason})
 		}
@@ -239,65 +194,13 @@ func (n *node) storePlanned(p PlanNode) error {
 	return n.saveTransition(transition{State: Pending, Message: p.Reason})
 }
 
-type (
-	transition = lifecycle.Transition[store.Node]
-	handler    = lifecycle.Handler[*node, store.Node]
-)
-
-// live takes the node from state to state until its run or ctx ends. Then it gives back everything
-// that the node has taken. It returns only errors of the state store.
-func (n *node) live(ctx context.Context) error {
-	defer n.leaveGuards(ctx)
-	defer n.run.trial.leave(n)
-	defer n.freeCycleSlot()
-	defer n.endEtcdTurn()
-	defer n.endOutletTurn()
-	defer n.releaseBootstrap(ctx)
-	defer n.closeBMC(ctx)
-	defer n.stopRecording()
-	return lifecycle.Drive(ctx, n, handlers())
-}
+type transition = lifecycle.Transition[store.Node]
 
 // State returns the present state.
 func (n *node) State() State { return State(n.snapshot().State) }
 
 // Ended reports whether the run has nothing more to do for the node.
 func (n *node) Ended() bool { return Ended(n.snapshot(), n.goal) }
-
-// Enter stores a transition that a handler returned, if the table of moves allows it.
-func (n *node) Enter(ctx context.Context, t transition) error {
-	if err := n.c.moves.check(n.State(), t); err != nil {
-		return err
-	}
-	n.endBoot(ctx, t.State)
-	if n.State().InFlight() && t.State == Configured { // it has fetched its config
-		n.installing = &record.Installing{}
-	}
-	if t.State != n.State() && t.State.Rank() >= Booting.Rank() { // the machine itself has asked or answered
-		n.notePower(bmc.On)
-	}
-	if t.State.Rank() < Maintenance.Rank() {
-		return n.saveTransition(t)
-	}
-	n.amend(func(r *store.Node) { r.MayBeInUse = false })
-	if err := n.saveTransition(t); err != nil {
-		return err
-	}
-	n.run.trial.pass(n)
-	return nil
-}
-
-// Fail stores why the run gives the node up, and what a person can do.
-func (n *node) Fail(ctx context.Context, reason error) error {
-	n.endBoot(ctx, Failed)
-	n.takeBackBoot(ctx)
-	f := n.withDataHint(classify(reason))
-	if !f.Hold {
-		n.run.failures.Add(1)
-	}
-	n.run.trial.fail(n, f)
-	return n.giveUp(f)
-}
 
 // done reports whether the node has reached its goal.
 func (n *node) done() bool { return !n.State().GivenUp() && n.Ended() }
@@ -378,13 +281,13 @@ func (n *node) commit(change func(*store.Node), prefix string) error {
 		Progress: record.Progress, NeedsPerson: AsksPerson(record),
 	}
 	return lifecycle.Commit(event,
-		func(e store.Event) error { return n.c.saveRecord(record, e, n.changedMachine(record)...) },
+		func(e store.Event) error { return n.env.saveRecord(record, e, n.changedMachine(record)...) },
 		func() {
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			n.record = record
 		},
-		n.c.publish)
+		n.env.publish)
 }
 
 // changedMachine returns the machine to store together with a record. It returns nothing if the
@@ -411,4 +314,11 @@ func (n *node) changedMachine(r store.Node) []store.Machine {
 	}
 	n.machineRecord, n.machineStored = next, true
 	return []store.Machine{next}
+}
+
+// amend changes the record in memory. The next transition stores the change.
+func (n *node) amend(change func(*store.Node)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	change(&n.record)
 }

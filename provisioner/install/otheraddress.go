@@ -20,25 +20,27 @@ type otherAddress struct {
 
 // checkOtherAddress looks for a node that is silent at its static address at its address from DHCP.
 // Talos ignores an argument ip= that it cannot read, and then uses DHCP.
-func (n *node) checkOtherAddress(ctx context.Context) error {
-	seen := n.observed()
+func (nb *networkBoot) checkOtherAddress(ctx context.Context) error {
+	n := nb.node
+
+	seen := n.trace.observed()
 	if n.IP == "" || !seen.source.IsValid() || seen.source.String() == n.IP || stages[seen.stage].rank < stages[stageInitramfs].rank {
-		n.otherAddress = otherAddress{}
+		nb.otherAddress = otherAddress{}
 		return nil
 	}
-	poll := n.c.opts.PollInterval
-	if time.Since(n.otherAddress.looked) < poll {
+	poll := n.env.opts.PollInterval
+	if time.Since(nb.otherAddress.looked) < poll {
 		return nil
 	}
-	n.otherAddress.looked = time.Now()
+	nb.otherAddress.looked = time.Now()
 	host := seen.source.String()
-	o := n.c.opts.Prober.Probe(ctx, host)
+	o := n.env.opts.Prober.Probe(ctx, host)
 	switch {
-	case o.State != talos.Maintenance || n.c.confirm(n.Node, o) != "":
-		n.otherAddress.found = time.Time{}
-	case n.otherAddress.found.IsZero():
-		n.otherAddress.found = n.otherAddress.looked
-	case time.Since(n.otherAddress.found) >= otherAddressPolls*poll:
+	case o.State != talos.Maintenance || n.env.confirm(n.Node, o) != "":
+		nb.otherAddress.found = time.Time{}
+	case nb.otherAddress.found.IsZero():
+		nb.otherAddress.found = nb.otherAddress.looked
+	case time.Since(nb.otherAddress.found) >= otherAddressPolls*poll:
 		n.noteHardware(o)
 		return failed(CauseOtherAddress, "Talos is up in maintenance mode at %s, which DHCP gave it, but unreachable at its own address %s", host, n.IP)
 	}

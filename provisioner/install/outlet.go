@@ -30,7 +30,7 @@ type switched struct {
 	*power.Outlet // nil without a power driver
 	// mayCut means that the plan has announced a cut, or that this run has made the proof (I16).
 	mayCut  bool
-	hasTurn bool // of Controller.outletTurn
+	hasTurn bool // of outletProofs.outletTurn
 	// was is the power state before this attempt. It is empty if an earlier process began the attempt.
 	was bmc.PowerState
 	// unproven means that the outlet may feed any machine, and proving that the next request can change this.
@@ -40,8 +40,8 @@ type switched struct {
 }
 
 // judgeOutlet completes the decision to install a node that has a power driver.
-func (c *Controller) judgeOutlet(p PlanNode, m *observation.Machine) PlanNode {
-	o, err := power.OutletOf(c.opts.Outlets, p.node)
+func (pl *planner) judgeOutlet(p PlanNode, m *observation.Machine) PlanNode {
+	o, err := power.OutletOf(pl.env.opts.Outlets, p.node)
 	if err != nil {
 		return p.refuse(failed(CausePowerDriver, "%w", err))
 	}
@@ -59,91 +59,95 @@ func (c *Controller) judgeOutlet(p PlanNode, m *observation.Machine) PlanNode {
 	return p
 }
 
-// prepareOutlet is the handler of Identified for a node with a power driver.
-func prepareOutlet(ctx context.Context, n *node) (transition, error) {
-	n.freeCycleSlot() // machines with a BMC need not wait for this one
-	o := &n.outlet
-	state, err := n.readOutlet(ctx)
+// prepareOutlet is the work of Identified for a node with a power driver.
+func (ms *manualStart) prepareOutlet(ctx context.Context) (transition, error) {
+	n := ms.node
+
+	ms.turns.freeCycleSlot() // machines with a BMC need not wait for this one
+	o := &ms.outlet
+	state, err := ms.readOutlet(ctx)
 	if err != nil {
 		return transition{}, err
 	}
 	message := "powering on by " + o.Name()
 	if state == bmc.On {
 		if !o.mayCut || o.unproven {
-			n.endOutletTurn()
-			return n.askPerson(n.outletHint()), nil
+			ms.endOutletTurn()
+			return ms.askPerson(ms.outletHint()), nil
 		}
 		message = "power cycling by " + o.Name()
 	}
-	if err := o.Arm(ctx, n.permit); err != nil {
+	if err := o.Arm(ctx, ms.permits.permit); err != nil {
 		return transition{}, driverFailure(err)
 	}
 	o.was = state
-	n.c.fleet.Learn(n.ID(), identity.Facts{}) // only its file counts, because its board may have been replaced
+	n.env.fleet.Learn(n.ID(), identity.Facts{}) // only its file counts, because its board may have been replaced
 	n.beginAttempt()
 	return transition{State: Armed, Step: stepSwitching, Message: message}, nil
 }
 
 // readOutlet returns the power state, with a permit that is newer than every wait (I15). For an unproven outlet that this
 // run is to switch on, it first takes the turn.
-func (n *node) readOutlet(ctx context.Context) (bmc.PowerState, error) {
-	o := &n.outlet
+func (ms *manualStart) readOutlet(ctx context.Context) (bmc.PowerState, error) {
+	o := &ms.outlet
 	for {
 		state, err := o.State(ctx)
 		if err != nil {
 			return state, driverFailure(err)
 		}
-		n.notePower(state)
-		if err := n.permitCycle(ctx); err != nil {
+		ms.node.notePower(state)
+		if err := ms.permits.permitCycle(ctx); err != nil {
 			return state, err
 		}
-		m := n.permit.Machine()
+		m := ms.permits.permit.Machine()
 		if state == bmc.Off && m.System != observation.Silent {
-			return state, n.notItsOutlet(m.Host)
+			return state, ms.notItsOutlet(m.Host)
 		}
-		if o.unproven = state != bmc.Unknown && !o.Feeds(m); !o.unproven || o.hasTurn || state == bmc.On && n.State() == Identified {
+		if o.unproven = state != bmc.Unknown && !o.Feeds(m); !o.unproven || o.hasTurn || state == bmc.On && ms.node.State() == Identified {
 			return state, nil
 		}
-		if err := n.takeOutletTurn(ctx); err != nil {
+		if err := ms.takeOutletTurn(ctx); err != nil {
 			return state, err
 		}
 	}
 }
 
 // outletHint says what a person does about an outlet that is on, and that the run must not cut.
-func (n *node) outletHint() string {
-	if o := n.outlet; o.CanCut() {
+func (ms *manualStart) outletHint() string {
+	if o := ms.outlet; o.CanCut() {
 		return fmt.Sprintf("the outlet %s is on, and has not been shown to feed this machine; check the cabling, and run `%s` in another terminal", o.Name(), o.Command("cycle"))
 	}
 	return personHint
 }
 
 // switchOutlet is the step of Armed that switches the outlet, and waits until the machine asks for its script.
-func switchOutlet(ctx context.Context, n *node) (transition, error) {
-	defer n.endOutletTurn()
-	o := &n.outlet
+func (ms *manualStart) switchOutlet(ctx context.Context) (transition, error) {
+	defer ms.endOutletTurn()
+	o := &ms.outlet
 	if o.was == "" { // an earlier process got at least as far as the record, so nothing is cut twice (I8)
-		if _, err := n.readOutlet(ctx); err != nil {
+		if _, err := ms.readOutlet(ctx); err != nil {
 			return transition{}, err
 		}
 	}
-	if err := n.powerOutletOn(ctx); err != nil {
+	if err := ms.powerOutletOn(ctx); err != nil {
 		return transition{}, err
 	}
-	next, err := n.awaitCaller(ctx, n.bootTimeout(), n.checkStrangers)
+	next, err := ms.awaitCaller(ctx, ms.node.bootTimeout(), ms.checkStrangers)
 	switch {
 	case errors.Is(err, errNoCaller):
-		return n.nothingAppeared()
+		return ms.nothingAppeared()
 	case err != nil:
 		return transition{}, err
 	}
-	return n.noteAppeared(next)
+	return ms.noteAppeared(next)
 }
 
 // powerOutletOn cuts the power first if the outlet was on. From then on, neither an interruption nor an error leaves the
 // machine off (I6).
-func (n *node) powerOutletOn(ctx context.Context) error {
-	o := &n.outlet
+func (ms *manualStart) powerOutletOn(ctx context.Context) error {
+	n := ms.node
+
+	o := &ms.outlet
 	if err := n.mayAct(ctx); err != nil {
 		return err
 	}
@@ -152,15 +156,15 @@ func (n *node) powerOutletOn(ctx context.Context) error {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), powerTimeout)
 		defer cancel()
-		if notCut = o.PowerOff(ctx, n.permit, false); notCut == nil {
+		if notCut = o.PowerOff(ctx, ms.permits.permit, false); notCut == nil {
 			notCut = o.StayOff(ctx)
 		}
-		n.forgetRequests()
+		n.trace.forgetRequests()
 	}
-	if err := n.c.powerOns.Wait(ctx, n.powerGroups()...); err != nil {
+	if err := ms.gate.powerOns.Wait(ctx, n.powerGroups()...); err != nil {
 		return err
 	}
-	if err := n.beginWatch(); err != nil {
+	if err := ms.beginWatch(); err != nil {
 		return err
 	}
 	n.amend(func(r *store.Node) { r.LastPowerOn = time.Now() })

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/internal/util/advice"
@@ -22,39 +24,51 @@ import (
 // Two swapped outlets that are switched on together would both pass. So unproven outlets take turns, and there is no
 // proof while anything else may explain the request. Evidence to the contrary deletes a proof.
 
+// outletProofs is what the runs of a controller share while they prove outlets.
+type outletProofs struct {
+	env *environment
+
+	// outletTurn lets one node at a time wait for the machine of an unproven outlet.
+	outletTurn *semaphore.Weighted
+	newProof   proofWatch
+}
+
 // takeOutletTurn waits until no other node waits for the machine of an unproven outlet.
-func (n *node) takeOutletTurn(ctx context.Context) error {
-	if !n.c.outletTurn.TryAcquire(1) {
-		if err := n.tell("waiting for its turn: unproven outlets are switched on one at a time"); err != nil {
+func (ms *manualStart) takeOutletTurn(ctx context.Context) error {
+	if !ms.proofs.outletTurn.TryAcquire(1) {
+		if err := ms.node.tell("waiting for its turn: unproven outlets are switched on one at a time"); err != nil {
 			return err
 		}
-		if err := n.c.outletTurn.Acquire(ctx, 1); err != nil {
+		if err := ms.proofs.outletTurn.Acquire(ctx, 1); err != nil {
 			return err
 		}
 	}
-	n.outlet.hasTurn = true
-	return n.c.newProof.awaitQuiet(ctx)
+	ms.outlet.hasTurn = true
+	return ms.proofs.newProof.awaitQuiet(ctx)
 }
 
-func (n *node) endOutletTurn() {
-	if n.outlet.hasTurn {
-		n.outlet.hasTurn = false
-		n.c.outletTurn.Release(1)
+func (ms *manualStart) endOutletTurn() {
+	if ms.outlet.hasTurn {
+		ms.outlet.hasTurn = false
+		ms.proofs.outletTurn.Release(1)
 	}
 }
 
 // beginWatch comes directly before the power-on. The state notes an unproven outlet first, because its machine may appear
 // only after this process has died (I8).
-func (n *node) beginWatch() error {
-	o, state := &n.outlet, n.c.opts.Store
-	n.mu.Lock()
-	heard := n.heard
-	n.seen.strangers, n.seen.confused = nil, false
-	n.mu.Unlock()
+func (ms *manualStart) beginWatch() error {
+	n := ms.node
+
+	o, state := &ms.outlet, n.env.opts.Store
+	heard := n.trace.wasHeard()
+	n.trace.change(func(seen *requests) {
+		seen.strangers = nil
+		seen.confused = false
+	})
 	if o.proving, o.checked = false, 0; !o.unproven {
 		return nil
 	}
-	n.c.newProof.endWatch()
+	ms.proofs.newProof.endWatch()
 	outlets, err := state.Outlets()
 	now := time.Now()
 	others := slices.ContainsFunc(outlets, func(other store.Outlet) bool { return other.Name != o.Name() && other.Awaited.After(now) })
@@ -63,90 +77,83 @@ func (n *node) beginWatch() error {
 }
 
 // noteAppeared stores what the appearance of the node's own machine shows, and adds that to its transition.
-func (n *node) noteAppeared(next transition) (transition, error) {
-	o, watch := &n.outlet, &n.c.newProof
+func (ms *manualStart) noteAppeared(next transition) (transition, error) {
+	n := ms.node
+
+	o, watch := &ms.outlet, &ms.proofs.newProof
 	if !o.unproven {
 		return next, nil
 	}
 	watch.mu.Lock()
 	defer watch.mu.Unlock()
-	record, seen := store.Outlet{Name: o.Name()}, n.observed()
-	switch others := n.c.keepSuspects(seen.strangers); {
+	record, seen := store.Outlet{Name: o.Name()}, n.trace.observed()
+	switch others := ms.proofs.keepSuspects(seen.strangers); {
 	case len(others) > 0:
 		next.Message += "; its outlet stays unproven, because " + strings.Join(others, " and ") + " booted too"
-		return next, storeError(n.c.noteSecondMachine(n, others[0]))
-	case o.proving && seen.caller != nil && !seen.confused && !n.c.asksForOutlet():
+		return next, storeError(ms.proofs.noteSecondMachine(n, others[0]))
+	case o.proving && seen.caller != nil && !seen.confused && !n.env.active.asksForOutlet():
 		record.Machine, record.Digest, record.Proven = n.machine.ID, o.Digest(), time.Now().UTC()
 		o.mayCut, next.Message = true, next.Message+"; its outlet is now proven"
-		n.watchProof()
+		ms.watchProof()
 	default:
 		next.Message += "; its outlet stays unproven"
 	}
-	return next, storeError(cmp.Or(n.machine.ForgetOutlet(n.c.opts.Store), n.c.opts.Store.SetOutlet(record)))
+	return next, storeError(cmp.Or(n.machine.ForgetOutlet(n.env.opts.Store), n.env.opts.Store.SetOutlet(record)))
 }
 
 // asksForOutlet reports whether a person may be switching an unproven outlet, which could feed any machine.
-func (c *Controller) asksForOutlet() bool {
-	return slices.ContainsFunc(c.withOutlets(), func(n *node) bool { return AsksPerson(n.snapshot()) })
-}
-
-// withOutlets returns the nodes of all runs that have a power driver.
-func (c *Controller) withOutlets() []*node {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.switched)
+func (an *activeNodes) asksForOutlet() bool {
+	return slices.ContainsFunc(an.withOutlets(), func(n *node) bool { return AsksPerson(n.snapshot()) })
 }
 
 // noteRequest tells the nodes that wait for the machine of their outlet that another node's machine has asked for a script.
-func (c *Controller) noteRequest(id string) {
+func (op *outletProofs) noteRequest(id string) {
 	var asked bool
-	if n := c.lookup(id); n != nil {
-		n.mu.Lock()
-		heard, record := n.heard, n.record
-		n.heard = true
-		n.mu.Unlock()
+	if n := op.env.active.lookup(id); n != nil {
+		heard, record := n.trace.hear(), n.snapshot()
 		if asked = AsksPerson(record) && n.Power.Driver != ""; !asked && (heard || State(record.State).Between(Armed, Ready)) {
 			return // it was on before, or its own run explains the request
 		}
 	}
-	for _, n := range c.withOutlets() {
+	for _, n := range op.env.active.withOutlets() {
 		if n.ID() == id || step(n.snapshot().Step) != stepSwitching {
 			continue
 		}
-		n.mu.Lock()
-		if n.seen.confused = n.seen.confused || asked; !asked && !slices.Contains(n.seen.strangers, id) {
-			n.seen.strangers = append(slices.Clip(n.seen.strangers), id)
-		}
-		n.mu.Unlock()
-		n.wake()
+		n.trace.change(func(seen *requests) {
+			seen.confused = seen.confused || asked
+			if !asked && !slices.Contains(seen.strangers, id) {
+				seen.strangers = append(slices.Clip(seen.strangers), id)
+			}
+		})
+		n.trace.wake()
 	}
 	if !asked {
-		c.revokeNewProof(id)
+		op.revokeNewProof(id)
 	}
 }
 
 // checkStrangers finds a machine that has appeared although its own outlet is off. Any other may just be rebooting, and is
 // only blamed if the node's own machine stays away.
-func (n *node) checkStrangers(ctx context.Context) error {
-	strangers := n.observed().strangers
-	for ; n.outlet.hasTurn && n.outlet.checked < len(strangers); n.outlet.checked++ {
-		if other, suspect := n.c.suspect(strangers[n.outlet.checked]); suspect && n.c.outletIsOff(ctx, other) {
-			return n.wrongMachine(other)
+func (ms *manualStart) checkStrangers(ctx context.Context) error {
+	strangers := ms.node.trace.observed().strangers
+	for ; ms.outlet.hasTurn && ms.outlet.checked < len(strangers); ms.outlet.checked++ {
+		if other, suspect := ms.proofs.suspect(strangers[ms.outlet.checked]); suspect && ms.proofs.outletIsOff(ctx, other) {
+			return ms.wrongMachine(other)
 		}
 	}
 	return nil
 }
 
 // suspect returns the node of a stranger, unless it is on hold. Then an earlier mistake may have left it in a boot loop.
-func (c *Controller) suspect(id string) (inventory.Node, bool) {
-	other, found := c.fleet.Node(id)
-	known, err := machines.At(c.opts.Store, other)
+func (op *outletProofs) suspect(id string) (inventory.Node, bool) {
+	other, found := op.env.fleet.Node(id)
+	known, err := machines.At(op.env.opts.Store, other)
 	return other, found && (err != nil || known.Hold == nil)
 }
 
 // outletIsOff is false if that is unknown.
-func (c *Controller) outletIsOff(ctx context.Context, n inventory.Node) bool {
-	o, _ := power.OutletOf(c.opts.Outlets, n)
+func (op *outletProofs) outletIsOff(ctx context.Context, n inventory.Node) bool {
+	o, _ := power.OutletOf(op.env.opts.Outlets, n)
 	if o == nil {
 		return false
 	}
@@ -155,17 +162,19 @@ func (c *Controller) outletIsOff(ctx context.Context, n inventory.Node) bool {
 }
 
 // nothingAppeared ends an attempt in which the node's machine has not asked for its script.
-func (n *node) nothingAppeared() (transition, error) {
-	o, seen := &n.outlet, n.observed()
-	if o.was == "" && n.snapshot().Attempts < n.c.budgets().Attempts {
+func (ms *manualStart) nothingAppeared() (transition, error) {
+	n := ms.node
+
+	o, seen := &ms.outlet, n.trace.observed()
+	if o.was == "" && n.snapshot().Attempts < n.env.budgets().Attempts {
 		return transition{State: Pending, Message: "the interrupted run may not have switched its power; retrying"}, nil
 	}
 	for _, id := range seen.strangers {
-		if other, suspect := n.c.suspect(id); suspect && o.was != bmc.Unknown { // without a status, nothing says that power was switched
-			return transition{}, n.wrongMachine(other)
+		if other, suspect := ms.proofs.suspect(id); suspect && o.was != bmc.Unknown { // without a status, nothing says that power was switched
+			return transition{}, ms.wrongMachine(other)
 		}
 	}
-	if err := n.disproveOutlet(); err != nil {
+	if err := ms.disproveOutlet(); err != nil {
 		return transition{}, storeError(err)
 	}
 	f := failed(CauseNotSwitchedOn, "%s was switched on, and the machine did not request its script within %s", o.Name(), n.bootTimeout())
@@ -174,9 +183,11 @@ func (n *node) nothingAppeared() (transition, error) {
 }
 
 // wrongMachine holds both nodes, because nobody knows any more what their outlets feed (I1). The outlet stays on (I6).
-func (n *node) wrongMachine(other inventory.Node) error {
-	state := n.c.opts.Store
-	reason := fmt.Sprintf("the outlet %s of %s was switched on, and the machine of %s booted", n.outlet.Name(), n.ID(), other.ID())
+func (ms *manualStart) wrongMachine(other inventory.Node) error {
+	n := ms.node
+
+	state := n.env.opts.Store
+	reason := fmt.Sprintf("the outlet %s of %s was switched on, and the machine of %s booted", ms.outlet.Name(), n.ID(), other.ID())
 	releases := make([]string, 0, 2)
 	for _, one := range []inventory.Node{n.Node, other} {
 		releases = append(releases, advice.Release.Of(one.Cluster, one.Name).String())
@@ -191,27 +202,29 @@ func (n *node) wrongMachine(other inventory.Node) error {
 			return storeError(err)
 		}
 	}
-	if err := state.SetOutlet(store.Outlet{Name: n.outlet.Name()}); err != nil {
+	if err := state.SetOutlet(store.Outlet{Name: ms.outlet.Name()}); err != nil {
 		return storeError(err)
 	}
 	return &Failure{Cause: CauseIdentity, Hold: true, Err: errors.New(reason + "; both nodes are on hold"), Hint: hint}
 }
 
 // disproveOutlet keeps the machine's proof if that is about another outlet than the node's.
-func (n *node) disproveOutlet() error {
-	outlets, err := n.c.opts.Store.Outlets()
-	if slices.ContainsFunc(outlets, func(o store.Outlet) bool { return o.Name == n.outlet.Name() && o.Machine == n.machine.ID }) {
-		return n.machine.ForgetOutlet(n.c.opts.Store)
+func (ms *manualStart) disproveOutlet() error {
+	n := ms.node
+
+	outlets, err := n.env.opts.Store.Outlets()
+	if slices.ContainsFunc(outlets, func(o store.Outlet) bool { return o.Name == ms.outlet.Name() && o.Machine == n.machine.ID }) {
+		return n.machine.ForgetOutlet(n.env.opts.Store)
 	}
 	return err
 }
 
 // notItsOutlet is the failure of a node whose Talos answers while its outlet is off.
-func (n *node) notItsOutlet(host string) error {
-	if err := n.disproveOutlet(); err != nil {
+func (ms *manualStart) notItsOutlet(host string) error {
+	if err := ms.disproveOutlet(); err != nil {
 		return storeError(err)
 	}
-	f := held(CauseIdentity, "its Talos responds at %s, but its outlet %s is off", host, n.outlet.Name())
+	f := held(CauseIdentity, "its Talos responds at %s, but its outlet %s is off", host, ms.outlet.Name())
 	f.Hint = "fix the cabling or power.parameters, then retry"
 	return f
 }
@@ -221,7 +234,7 @@ const reviewTimeout = 30 * time.Second
 
 // reviewOutlets deletes the proof of each outlet that is off while the Talos of its machine answers. That the node names another
 // outlet is no evidence, because that may be the mistake.
-func (c *Controller) reviewOutlets(ctx context.Context, plan Plan) error {
+func (op *outletProofs) reviewOutlets(ctx context.Context, plan Plan) error {
 	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
 	defer cancel()
 	for _, p := range plan.Nodes {
@@ -229,11 +242,11 @@ func (c *Controller) reviewOutlets(ctx context.Context, plan Plan) error {
 			continue
 		}
 		user := slices.IndexFunc(plan.Nodes, func(other PlanNode) bool { return other.node.Power.Key() == p.proof.Name })
-		if user < 0 || !c.outletIsOff(ctx, plan.Nodes[user].node) {
+		if user < 0 || !op.outletIsOff(ctx, plan.Nodes[user].node) {
 			continue
 		}
-		c.opts.Log.Warn("an outlet is no longer proven: its node runs while it is off", "node", p.node.ID(), "outlet", p.proof.Name)
-		if err := c.opts.Store.SetOutlet(store.Outlet{Name: p.proof.Name}); err != nil {
+		op.env.opts.Log.Warn("an outlet is no longer proven: its node runs while it is off", "node", p.node.ID(), "outlet", p.proof.Name)
+		if err := op.env.opts.Store.SetOutlet(store.Outlet{Name: p.proof.Name}); err != nil {
 			return err
 		}
 	}

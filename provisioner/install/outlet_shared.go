@@ -22,8 +22,10 @@ type proofWatch struct {
 }
 
 // watchProof needs the lock of the watch. A second machine may take half as long again as the first.
-func (n *node) watchProof() {
-	w, on := &n.c.newProof, n.snapshot().LastPowerOn
+func (ms *manualStart) watchProof() {
+	n := ms.node
+
+	w, on := &ms.proofs.newProof, n.snapshot().LastPowerOn
 	w.node = n
 	w.quiet = time.Now().Add(time.Since(on) / 2)
 	w.until = on.Add(n.bootTimeout())
@@ -43,46 +45,46 @@ func (w *proofWatch) endWatch() {
 }
 
 // revokeNewProof is for a request of a node's machine that no run explains.
-func (c *Controller) revokeNewProof(id string) {
-	w := &c.newProof
+func (op *outletProofs) revokeNewProof(id string) {
+	w := &op.newProof
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := w.node
 	if n == nil || n.ID() == id || time.Now().After(w.until) {
 		return
 	}
-	if _, suspect := c.suspect(id); !suspect {
+	if _, suspect := op.suspect(id); !suspect {
 		return
 	}
-	if err := c.noteSecondMachine(n, id); err != nil {
-		c.opts.Log.Error("cannot delete the proof of an outlet that may feed two machines", "node", n.ID(), "other", id, "error", err)
+	if err := op.noteSecondMachine(n, id); err != nil {
+		op.env.opts.Log.Error("cannot delete the proof of an outlet that may feed two machines", "node", n.ID(), "other", id, "error", err)
 		return
 	}
 	w.node = nil
-	n.report("its outlet is no longer proven, because " + id + " booted too")
-	c.opts.Log.Warn("an outlet is no longer proven, because a second machine has booted: check the cabling", "node", n.ID(), "outlet", n.Power.Key(), "other", id)
+	n.trace.report("its outlet is no longer proven, because " + id + " booted too")
+	op.env.opts.Log.Warn("an outlet is no longer proven, because a second machine has booted: check the cabling", "node", n.ID(), "outlet", n.Power.Key(), "other", id)
 }
 
-func (c *Controller) keepSuspects(ids []string) []string {
+func (op *outletProofs) keepSuspects(ids []string) []string {
 	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
-		_, suspect := c.suspect(id)
+		_, suspect := op.suspect(id)
 		return !suspect
 	})
 }
 
 // noteSecondMachine replaces the proof of a node's outlet by the protection of another node's machine.
-func (c *Controller) noteSecondMachine(n *node, id string) error {
-	other, _ := c.fleet.Node(id)
-	known, err := machines.At(c.opts.Store, other)
+func (op *outletProofs) noteSecondMachine(n *node, id string) error {
+	other, _ := op.env.fleet.Node(id)
+	known, err := machines.At(op.env.opts.Store, other)
 	if err == nil && known.New && known.Doubt() == "" {
-		err = c.opts.Store.SaveMachines(known.Machine)
+		err = op.env.opts.Store.SaveMachines(known.Machine)
 	}
-	return errors.Join(err, c.opts.Store.SetOutlet(store.Outlet{Name: n.Power.Key(), AlsoBooted: known.ID}))
+	return errors.Join(err, op.env.opts.Store.SetOutlet(store.Outlet{Name: n.Power.Key(), AlsoBooted: known.ID}))
 }
 
 // noteRequestByMAC is noteRequest for a machine whose other values are in conflict. It has booted all the same.
-func (c *Controller) noteRequestByMAC(macs []string) {
-	if verdict := c.fleet.Match(identity.Facts{MACs: macs}); verdict.Outcome == identity.Match {
-		c.noteRequest(verdict.Name)
+func (op *outletProofs) noteRequestByMAC(macs []string) {
+	if verdict := op.env.fleet.Match(identity.Facts{MACs: macs}); verdict.Outcome == identity.Match {
+		op.noteRequest(verdict.Name)
 	}
 }

@@ -31,8 +31,8 @@ func TestANodeIsLookedAtOftenOnlyOnceItsKernelCanBeUp(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := &Controller{opts: Options{PollInterval: time.Second}}
-			n := &node{c: c, Node: inventory.Node{BMC: inventory.BMC{Boot: string(tt.boot)}}, seen: requests{stage: tt.stage}}
+			env := &environment{opts: Options{PollInterval: time.Second}}
+			n := &node{env: env, Node: inventory.Node{BMC: inventory.BMC{Boot: string(tt.boot)}}, trace: bootTrace{seen: requests{stage: tt.stage}}}
 			if got := n.pace(); got != tt.want {
 				t.Errorf("it is looked at every %s, want %s", got, tt.want)
 			}
@@ -67,10 +67,11 @@ func TestANodeAtAnotherAddressIsGivenUpAfterTwentyIntervals(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				one := inventory.Node{Name: "node-1", Cluster: "a", IP: "192.0.2.1", UUID: "7a1e0000-0000-4000-8000-0cc47a000001"}
 				network := &atLease{host: "192.0.2.99", facts: identity.Facts{UUID: one.UUID}}
-				c := &Controller{opts: Options{PollInterval: time.Second, Prober: network}, fleet: observation.NewFleet([]inventory.Node{one})}
-				n := &node{c: c, Node: one, seen: requests{stage: stageInitramfs, source: netip.MustParseAddr(network.host)}}
+				env := &environment{opts: Options{PollInterval: time.Second, Prober: network}, fleet: observation.NewFleet([]inventory.Node{one})}
+				seen := requests{stage: stageInitramfs, source: netip.MustParseAddr(network.host)}
+				boot := &networkBoot{node: &node{env: env, Node: one, trace: bootTrace{seen: seen}}}
 				began := time.Now()
-				for n.checkOtherAddress(t.Context()) == nil && time.Since(began) < 5*time.Minute {
+				for boot.checkOtherAddress(t.Context()) == nil && time.Since(began) < 5*time.Minute {
 					time.Sleep(look)
 				}
 				if took := time.Since(began); took < 20*time.Second || took > 21*time.Second || network.looks > 21 {

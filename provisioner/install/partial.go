@@ -16,7 +16,7 @@ func (r Request) doesWithout(err error) bool {
 }
 
 // judgeWithoutSecrets decides as much as the BMC and the unauthenticated Talos API tell. It never finds a node done (I14).
-func (c *Controller) judgeWithoutSecrets(ctx context.Context, p PlanNode, m *observation.Machine, request Request, unfinished string, lack *Failure) PlanNode {
+func (pl *planner) judgeWithoutSecrets(ctx context.Context, p PlanNode, m *observation.Machine, request Request, unfinished string, lack *Failure) PlanNode {
 	p.Was, p.Until, p.Uncompared = m.Known.Was(), UntilMaintenance, lack.Err.Error()
 	if problem, is := errors.AsType[*machineconfig.Problem](lack); is {
 		p.Uncompared = problem.Finding.Message // it is the same for all nodes
@@ -30,7 +30,7 @@ func (c *Controller) judgeWithoutSecrets(ctx context.Context, p PlanNode, m *obs
 			p = p.decide(ActionSkip, "runs a configured Talos, and was not compared")
 		}
 	default:
-		p = c.judgeMachine(ctx, p, m, request, unfinished)
+		p = pl.judgeMachine(ctx, p, m, request, unfinished)
 	}
 	if p.Action == ActionDone {
 		p = p.decide(ActionConfigure, p.Reason+"; gets its machine config")

@@ -21,7 +21,7 @@ func (c *Controller) Hardware(ctx context.Context, n inventory.Node) (parts bmc.
 	if n.BMC.Address == "" {
 		return parts, observation.ErrNoBMC
 	}
-	client, err := c.bmcs().Connect(ctx, n)
+	client, err := c.env.bmcs().Connect(ctx, n)
 	if err != nil {
 		return parts, err
 	}

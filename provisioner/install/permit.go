@@ -36,21 +36,33 @@ func failureOf(r preflight.Refusal) *Failure {
 	return f
 }
 
+// permits asks the preflight, the approved plan and the guards before each step that changes a machine.
+type permits struct {
+	node   *node
+	bmc    *bmcSession
+	guards *serviceGuards
+
+	// permit is for the power cycle that is under way.
+	permit preflight.Permit
+	// cycled means that this process has switched the machine on.
+	cycled bool
+}
+
 // observe observes the node's machine. It reads the holds afterwards, because observing takes time.
 func (n *node) observe(ctx context.Context, t observation.Target) (*observation.Machine, error) {
 	t.Node, t.NoBMC, t.Hosts = n.Node, true, []string{n.host(), n.plannedHost}
 	m, err := n.run.observer.One(ctx, t)
 	if err == nil {
-		m.Known.Hold, err = n.machine.Held(n.c.opts.Store)
+		m.Known.Hold, err = n.machine.Held(n.env.opts.Store)
 	}
-	if err == nil && n.outlet.Outlet != nil {
+	if err == nil && n.hasOutlet {
 		var outlets []store.Outlet
-		outlets, err = n.c.opts.Store.Outlets()
+		outlets, err = n.env.opts.Store.Outlets()
 		m.Known.Outlet = n.machine.OutletAmong(outlets)
 	}
 	if err == nil && m.Known.OutletOwner != nil {
 		var now machines.Found
-		now, err = machines.At(n.c.opts.Store, n.Node)
+		now, err = machines.At(n.env.opts.Store, n.Node)
 		m.Known.OutletOwner = now.OutletOwner
 	}
 	if err != nil && ctx.Err() == nil {
@@ -60,14 +72,16 @@ func (n *node) observe(ctx context.Context, t observation.Target) (*observation.
 }
 
 // check observes the machine for an action. An action with the BMC leaves its session open.
-func (n *node) check(ctx context.Context, action preflight.Action) (*observation.Machine, error) {
+func (pm *permits) check(ctx context.Context, action preflight.Action) (*observation.Machine, error) {
+	n := pm.node
+
 	t := observation.Target{Loss: action == preflight.Reinstall || action == preflight.Wipe || action == preflight.Reboot && n.begun}
 	if action == n.cycleAction() && !n.manual {
 		t.BMC = func(ctx context.Context, _ inventory.Node) (bmc.Identity, error) {
-			if err := n.openBMC(ctx); err != nil {
+			if err := pm.bmc.open(ctx); err != nil {
 				return bmc.Identity{}, err
 			}
-			return n.session.Identity, nil
+			return pm.bmc.current.Identity, nil
 		}
 	}
 	m, err := n.observe(ctx, t)
@@ -85,40 +99,40 @@ func (n *node) check(ctx context.Context, action preflight.Action) (*observation
 	}
 	if n.goal.Installs() {
 		// Disks may have been added, filled or renamed since the plan.
-		if refusal, _ := n.c.findInstallDisk(ctx, n.config, m); refusal != nil {
+		if refusal, _ := n.env.findInstallDisk(ctx, n.config, m); refusal != nil {
 			return nil, refusal
 		}
 	}
 	if n.State() == Pending && n.snapshot().DataWipe != nil {
-		n.c.readUsage(ctx, m) // once in each attempt, because it takes long on a busy node (I12)
+		n.env.readUsage(ctx, m) // once in each attempt, because it takes long on a busy node (I12)
 	}
 	return m, nil
 }
 
 // preflight returns the permit for an action, or the failure that holds the node.
-func (n *node) preflight(ctx context.Context, action preflight.Action) (preflight.Permit, error) {
-	m, err := n.check(ctx, action)
+func (pm *permits) preflight(ctx context.Context, action preflight.Action) (preflight.Permit, error) {
+	m, err := pm.check(ctx, action)
 	if err != nil {
 		return preflight.Permit{}, err
 	}
-	return n.decide(ctx, m, action)
+	return pm.decide(ctx, m, action)
 }
 
-func (n *node) decide(ctx context.Context, m *observation.Machine, action preflight.Action) (preflight.Permit, error) {
-	if n.beforeEtcd && showsEtcd(m.Running) && action == preflight.Reinstall {
+func (pm *permits) decide(ctx context.Context, m *observation.Machine, action preflight.Action) (preflight.Permit, error) {
+	if pm.node.beforeEtcd && showsEtcd(m.Running) && action == preflight.Reinstall {
 		f := held(CauseEtcd, "it was not wiped, because its cluster has got an etcd since the plan")
-		f.Hint = "review and confirm a new plan: " + reinstallCommand(n.Node, Request{})
+		f.Hint = "review and confirm a new plan: " + reinstallCommand(pm.node.Node, Request{})
 		return preflight.Permit{}, f
 	}
-	permit, refusals := preflight.Check(m, action, n.consent(m))
+	permit, refusals := preflight.Check(m, action, pm.consent(m))
 	if refusals != nil {
 		return permit, failureOf(refusals[0])
 	}
-	v, err := n.askGuards(ctx, m, action)
+	v, err := pm.guards.ask(ctx, m, action)
 	if err != nil {
 		return permit, err
 	}
-	return permit, n.authorize(action, preflight.Losses(m, action), v)
+	return permit, pm.authorize(action, preflight.Losses(m, action), v)
 }
 
 // cycleAction returns what the node's power cycle is for.
@@ -133,44 +147,48 @@ func (n *node) cycleAction() preflight.Action {
 }
 
 // permitCycle renews the permit for the node's power cycle.
-func (n *node) permitCycle(ctx context.Context) error {
-	n.permit = preflight.Permit{}
-	m, err := n.check(ctx, n.cycleAction())
+func (pm *permits) permitCycle(ctx context.Context) error {
+	n := pm.node
+
+	pm.permit = preflight.Permit{}
+	m, err := pm.check(ctx, n.cycleAction())
 	if err != nil {
 		return err
 	}
-	permit, err := n.decide(ctx, m, n.cycleAction())
+	permit, err := pm.decide(ctx, m, n.cycleAction())
 	if err == nil {
-		err = n.missedTurn(m)
+		err = pm.guards.missedTurn(m)
 	}
 	if err != nil {
 		return err
 	}
-	n.permit = permit
+	pm.permit = permit
 	return n.mayGoOn()
 }
 
 // permitRearm gets the permit for arming a machine that this run has switched off or wiped. A hold does not
 // count, because the machine would stay off, or empty.
-func (n *node) permitRearm(ctx context.Context) error {
-	if n.session != nil && n.permit.Covers(preflight.Arm) == nil {
+func (pm *permits) permitRearm(ctx context.Context) error {
+	if pm.bmc.current != nil && pm.permit.Covers(preflight.Arm) == nil {
 		return nil
 	}
-	m, err := n.check(ctx, n.cycleAction())
+	m, err := pm.check(ctx, pm.node.cycleAction())
 	if err != nil {
 		return err
 	}
 	m.Known.Hold = nil
-	n.permit, err = n.decide(ctx, m, n.cycleAction())
+	pm.permit, err = pm.decide(ctx, m, pm.node.cycleAction())
 	return err
 }
 
 // consent returns what the person has allowed for this node.
-func (n *node) consent(m *observation.Machine) preflight.Consent {
+func (pm *permits) consent(m *observation.Machine) preflight.Consent {
+	n := pm.node
+
 	record := n.snapshot()
 	consent := preflight.Consent{
 		Installation: record.FormerSystem, Volumes: n.run.WipeVolumes, DataLoss: n.acceptsDataLoss(), Begun: n.begun, InUse: n.run.trial.allows(n),
-		OtherDisks: (n.reinstall || record.Reinstall) && n.c.canSweep(n.Node, n.goal),
+		OtherDisks: (n.reinstall || record.Reinstall) && n.env.canSweep(n.Node, n.goal),
 	}
 	if m.Usage != nil || m.UsageErr != nil {
 		consent.Data = consentTo(record.DataWipe)
@@ -180,7 +198,7 @@ func (n *node) consent(m *observation.Machine) preflight.Consent {
 		// the same reason, its silence is only expected if it was in maintenance.
 		consent.InUse, consent.Begun = true, n.foundEmpty
 	}
-	if record.FormerSystem == "" && n.cycled {
+	if record.FormerSystem == "" && pm.cycled {
 		// It was silent when it was named. What has come up since this process switched it on was on its disk.
 		consent.Installation = m.Running.SystemVolume
 	}

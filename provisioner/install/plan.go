@@ -237,25 +237,32 @@ const fitParallel = 64
 // identifies neither of them (I1). It returns an error only if ctx ends or the state cannot be
 // read.
 func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
+	return c.planner.makePlan(ctx, request)
+}
+
+// planner decides what a run would do. It only reads from the machines and the state.
+type planner struct{ env *environment }
+
+func (pl *planner) makePlan(ctx context.Context, request Request) (Plan, error) {
 	plan := Plan{Cluster: request.Cluster, Nodes: make([]PlanNode, len(request.Selected)), request: request}
-	unfinished, err := c.unfinishedRun(request.Cluster)
+	unfinished, err := pl.env.unfinishedRun(request.Cluster)
 	if err != nil {
 		return Plan{}, err
 	}
-	plan.Resumes, plan.site = unfinished, c.opts.Site
+	plan.Resumes, plan.site = unfinished, pl.env.opts.Site
 	if plan.id = unfinished; plan.id == "" {
 		plan.id = lifecycle.NewRunID(time.Now())
 	}
-	c.forgetConfigs(request.Selected)
-	known, err := machines.Load(c.opts.Store)
+	pl.env.forgetConfigs(request.Selected)
+	known, err := machines.Load(pl.env.opts.Store)
 	if err != nil {
 		return Plan{}, err
 	}
 
-	known = known.WithoutLeftoverHolds(c.current().Nodes) // a command that only plans cannot delete them
+	known = known.WithoutLeftoverHolds(pl.env.current().Nodes) // a command that only plans cannot delete them
 	plan.NewState = known.Empty()
 	checks := bootChecks{}
-	observed, err := c.observeSelected(ctx, known, request, unfinished, checks)
+	observed, err := pl.observeSelected(ctx, known, request, unfinished, checks)
 	if err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
@@ -263,7 +270,7 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 	group.SetLimit(fitParallel)
 	for i, n := range request.Selected {
 		group.Go(func() error {
-			plan.Nodes[i] = checks.apply(ctx, c.judge(ctx, n, observed[n.ID()], request, unfinished))
+			plan.Nodes[i] = checks.apply(ctx, pl.judge(ctx, n, observed[n.ID()], request, unfinished))
 			return ctx.Err()
 		})
 	}
@@ -271,20 +278,20 @@ func (c *Controller) Plan(ctx context.Context, request Request) (Plan, error) {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
 	adviseOnOutdatedSecrets(&plan, observed)
-	judgeCorrections(ctx, c, &plan, known)
-	c.judgeJoining(ctx, &plan, known)
-	c.judgeGuards(ctx, &plan, known)
-	if plan.cluster, err = c.registry().Identify(request.Cluster); err != nil {
+	pl.judgeCorrections(ctx, &plan, known)
+	pl.judgeJoining(ctx, &plan, known)
+	pl.judgeGuards(ctx, &plan, known)
+	if plan.cluster, err = pl.env.registry().Identify(request.Cluster); err != nil {
 		return Plan{}, err
 	}
-	if err := c.judgeEtcd(ctx, &plan, c.observer(known)); err != nil {
+	if err := pl.judgeEtcd(ctx, &plan, pl.env.observer(known)); err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
-	if err := c.judgeSteps(ctx, &plan); err != nil {
+	if err := pl.judgeSteps(ctx, &plan); err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
-	c.judgeConflicts(ctx, &plan, c.observer(known))
-	c.judgeAddresses(ctx, &plan, known)
+	pl.judgeConflicts(ctx, &plan, pl.env.observer(known))
+	pl.judgeAddresses(ctx, &plan, known)
 	orderTrial(plan.Nodes, request)
 	return plan, nil
 }

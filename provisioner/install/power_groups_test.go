@@ -208,7 +208,7 @@ func TestTheBreakersOfANodeAreItsChassisAndItsRack(t *testing.T) {
 	} {
 		c := atWork(t, Identified, stepNone)
 		c.SetLimits(tt.power, Budgets{})
-		n := c.nodes["a/node-1"]
+		n := c.env.active.nodes["a/node-1"]
 		n.Labels, n.record.Facts = tt.labels, identity.Facts{Serial: tt.serial}
 		if diff := cmp.Diff(tt.want, n.powerGroups()); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)

@@ -23,12 +23,12 @@ type unbooted struct {
 }
 
 // findUnbooted finds none if any node shows an etcd.
-func findUnbooted(ctx context.Context, c *Controller, cluster string) (found unbooted) {
-	known, err := machines.Load(c.opts.Store)
-	if err != nil || !knowsNoEtcd(c, cluster) {
+func (env *environment) findUnbooted(ctx context.Context, cluster string) (found unbooted) {
+	known, err := machines.Load(env.opts.Store)
+	if err != nil || !env.knowsNoEtcd(cluster) {
 		return unbooted{}
 	}
-	observed, err := observeCluster(ctx, c, cluster, known)
+	observed, err := env.observeCluster(ctx, cluster, known)
 	if err != nil {
 		return unbooted{}
 	}
@@ -74,8 +74,8 @@ type recentUnbooted struct {
 	looking singleflight.Group
 }
 
-func (r *recentUnbooted) find(ctx context.Context, c *Controller, cluster string) unbooted {
-	result := <-r.looking.DoChan("", func() (any, error) { return findUnbooted(ctx, c, cluster), nil })
+func (r *recentUnbooted) find(ctx context.Context, env *environment, cluster string) unbooted {
+	result := <-r.looking.DoChan("", func() (any, error) { return env.findUnbooted(ctx, cluster), nil })
 	found, _ := result.Val.(unbooted)
 	return found
 }

@@ -10,50 +10,52 @@ import (
 )
 
 // probe asks the Talos API of the node once. The zero transition means that the node is not up yet.
-func (n *node) probe(ctx context.Context) (transition, error) {
-	host := cmp.Or(n.leaseInPlaceOfIP(ctx), n.host())
+func (nb *networkBoot) probe(ctx context.Context) (transition, error) {
+	n := nb.node
+
+	host := cmp.Or(nb.leaseInPlaceOfIP(ctx), n.host())
 	if host == "" {
 		return transition{}, nil
 	}
-	o := n.c.opts.Prober.Probe(ctx, host)
+	o := n.env.opts.Prober.Probe(ctx, host)
 	if err := ctx.Err(); err != nil {
 		return transition{}, err
 	}
 	switch o.State {
 	case talos.Maintenance:
-		if n.bootedOver && n.c.confirm(n.Node, o) == "" {
+		if n.bootedOver && n.env.confirm(n.Node, o) == "" {
 			return transition{}, failed(CauseMaintenanceAgain, "it was booted over its installation, and its disk has no config: it is in maintenance mode at %s. Nothing was written", host)
 		}
-		if n.lastObstacle = n.c.confirm(n.Node, o); n.lastObstacle != "" {
+		if nb.obstacle = n.env.confirm(n.Node, o); nb.obstacle != "" {
 			return transition{}, nil
 		}
-		n.takeBackBoot(ctx)
+		nb.bmc.takeBackBoot(ctx)
 		n.rememberAddress(host, o.Version)
 		n.amend(func(r *store.Node) { r.SeenInMaintenance, r.TalosFacts = true, o.Facts })
 		n.noteHardware(o)
 		if n.volumes = o.Volumes; !n.goal.Installs() {
-			if _, err := n.prepareDisks(ctx); err != nil {
+			if _, err := nb.disks.prepareDisks(ctx); err != nil {
 				return transition{}, err
 			}
 		}
 		return transition{State: Maintenance, Message: confirmation(host, o)}, nil
 	case talos.Configured:
-		fetched, known := n.runsFetchedConfig(ctx, host)
+		fetched, known := nb.runsFetchedConfig(ctx, host)
 		if fetched {
-			return n.mayHaveFetched(), nil
+			return nb.mayHaveFetched(), nil
 		}
-		loaded := stages[n.observed().stage].rank >= stages[stageInitramfs].rank
+		loaded := stages[n.trace.observed().stage].rank >= stages[stageInitramfs].rank
 		if n.bootedOver && loaded {
 			n.rememberAddress(host, n.TalosVersion)
 			return transition{State: Installed, Message: "runs Talos " + n.TalosVersion + " from the network, over its installation"}, nil
 		}
 		bootedConfigured := loaded && known
-		if bootedConfigured || n.missedWipe(ctx, host) {
-			return n.cameUpConfigured()
+		if bootedConfigured || nb.missedWipe(ctx, host) {
+			return nb.cameUpConfigured()
 		}
-		n.lastObstacle = "a configured Talos responds, and its identity is unknown"
+		nb.obstacle = "a configured Talos responds, and its identity is unknown"
 	case talos.Unreachable:
-		return transition{}, n.checkOtherAddress(ctx)
+		return transition{}, nb.checkOtherAddress(ctx)
 	}
 	return transition{}, nil
 }

@@ -29,16 +29,16 @@ func TestAProblemOfDHCPIsAnEventOfTheNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := atWork(t, tc.state, step(stageDHCP))
-			n := c.nodes["a/node-1"]
+			n := pipelineOf(c, "a/node-1")
 			c.ObserveProblem(tc.problem)
 			var want transition
 			if tc.told {
 				want = transition{State: tc.state, Step: step(stageDHCP), Message: "boot loop: it loads iPXE again and again"}
 			}
-			if diff := cmp.Diff(want, n.followProblem()); diff != "" {
+			if diff := cmp.Diff(want, n.networkBoot.followProblem()); diff != "" {
 				t.Error(diff)
 			}
-			if again := n.followProblem(); again.State != "" {
+			if again := n.networkBoot.followProblem(); again.State != "" {
 				t.Error("it is told twice")
 			}
 		})
@@ -49,12 +49,12 @@ func TestAProblemOfDHCPIsAnEventOfTheNode(t *testing.T) {
 func TestAMachineWithoutAnAddressFailsForThat(t *testing.T) {
 	t.Parallel()
 	c := atWork(t, PowerCycled, stepNone)
-	n := c.nodes["a/node-1"]
-	if cause, _ := n.stuck(); cause != CauseNoDHCP {
+	n := pipelineOf(c, "a/node-1")
+	if cause, _ := n.networkBoot.stuck(); cause != CauseNoDHCP {
 		t.Errorf("without a request the cause is %q", cause)
 	}
 	c.ObserveProblem(dhcp.Problem{Kind: dhcp.PoolExhausted, MAC: board1.MACs[0], Message: "all addresses of the range are in use"})
-	if cause, reason := n.stuck(); cause != CauseNoAddress || reason != "all addresses of the range are in use" {
+	if cause, reason := n.networkBoot.stuck(); cause != CauseNoAddress || reason != "all addresses of the range are in use" {
 		t.Errorf("the cause is %q: %s", cause, reason)
 	}
 }

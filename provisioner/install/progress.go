@@ -48,29 +48,14 @@ func (c *Controller) ObserveHTTP(t httpboot.Transfer) {
 		return
 	}
 	stage, _ := imageOf(t.Name)
-	c.observe(t.Source, stage)
+	c.director.observe(t.Source, stage)
 }
 
 // ObserveProgress notes how much of a file a node has downloaded.
 func (c *Controller) ObserveProgress(p httpboot.Progress) {
 	_, word := imageOf(p.Name)
-	if n := c.bySource(p.Source); n != nil && word != "" && n.armed() {
-		n.advance(store.Progress{File: path.Base(p.Name), Bytes: p.Bytes, Total: p.Size}, time.Now())
-	}
-}
-
-// advance notes the progress, and wakes live if it is worth an event.
-func (n *node) advance(p store.Progress, now time.Time) {
-	n.mu.Lock()
-	told := n.seen.told
-	worth := told.worth(p, now)
-	if worth {
-		n.seen.told = toldProgress{p, now}
-		n.seen.progress = &p
-	}
-	n.mu.Unlock()
-	if worth {
-		n.wake()
+	if n := c.env.active.bySource(p.Source); n != nil && word != "" && n.armed() {
+		n.trace.advance(store.Progress{File: path.Base(p.Name), Bytes: p.Bytes, Total: p.Size}, time.Now())
 	}
 }
 
@@ -97,17 +82,16 @@ func percent(p store.Progress) int64 {
 }
 
 // followProgress returns a transition with new progress. The node stays in its state.
-func (n *node) followProgress() transition {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	p := n.seen.progress
-	n.seen.progress = nil
-	if p == nil || State(n.record.State) != Booting {
+func (nb *networkBoot) followProgress() transition {
+	n := nb.node
+
+	p := n.trace.change(func(seen *requests) { seen.progress = nil }).progress
+	if p == nil || n.State() != Booting {
 		return transition{}
 	}
 	_, word := imageOf(p.File)
 	return transition{
-		State: Booting, Step: step(n.record.Step), Message: fmt.Sprintf("%s %d %% of %s", word, percent(*p), size(p.Total)),
+		State: Booting, Step: step(n.snapshot().Step), Message: fmt.Sprintf("%s %d %% of %s", word, percent(*p), size(p.Total)),
 		Change: func(r *store.Node) { r.Progress = p },
 	}
 }

@@ -15,7 +15,7 @@ import (
 func TestProgressIsToldNowAndThen(t *testing.T) {
 	t.Parallel()
 	c := atWork(t, Booting, "script")
-	n, start := c.nodes["a/node-1"], time.Unix(1700000000, 0)
+	n, start := c.env.active.nodes["a/node-1"], time.Unix(1700000000, 0)
 	for _, s := range []struct {
 		what  string
 		after time.Duration
@@ -31,8 +31,8 @@ func TestProgressIsToldNowAndThen(t *testing.T) {
 		{"another file", 9 * time.Second, "initramfs-amd64.xz", 21, true},
 		{"the same file anew", 13 * time.Second, "initramfs-amd64.xz", 3, true},
 	} {
-		n.advance(store.Progress{File: s.file, Bytes: s.bytes, Total: 100}, start.Add(s.after))
-		if told := n.followProgress().State != ""; told != s.told {
+		n.trace.advance(store.Progress{File: s.file, Bytes: s.bytes, Total: 100}, start.Add(s.after))
+		if told := (&networkBoot{node: n}).followProgress().State != ""; told != s.told {
 			t.Errorf("%s: told %v, want %v", s.what, told, s.told)
 		}
 	}
@@ -63,11 +63,11 @@ func TestProgressIsTheNodesThatAskedFromThere(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
 			c := atWork(t, Booting, step(stageKernel))
-			n := c.nodes["a/node-1"]
+			n := pipelineOf(c, "a/node-1")
 			c.Direct(t.Context(), ask(board1))
 			n.record.State = string(tc.state)
 			c.ObserveProgress(tc.report)
-			next := n.followProgress()
+			next := n.networkBoot.followProgress()
 			got := store.Node{State: string(next.State), Step: string(next.Step), Message: next.Message}
 			if next.Change != nil {
 				next.Change(&got)
@@ -83,13 +83,13 @@ func TestProgressIsTheNodesThatAskedFromThere(t *testing.T) {
 func TestAWholeImageIsTheLastStageBeforeTalos(t *testing.T) {
 	t.Parallel()
 	c := atWork(t, PowerCycled, stepNone)
-	n := c.nodes["a/node-1"]
+	n := pipelineOf(c, "a/node-1")
 	c.Direct(t.Context(), ask(board1))
 	c.ObserveHTTP(httpboot.Transfer{Source: netip.MustParseAddr("10.0.0.77"), Name: "s/v/metal-amd64-secureboot-uki.efi", Method: "GET", Bytes: 100, Size: 100})
-	if got := n.observed().stage; got != stageImage {
+	if got := n.trace.observed().stage; got != stageImage {
 		t.Errorf("stage %q, want %q", got, stageImage)
 	}
-	if cause, reason := n.stuck(); cause != CauseMedium || reason != "last progress: its image was downloaded" {
+	if cause, reason := n.networkBoot.stuck(); cause != CauseMedium || reason != "last progress: its image was downloaded" {
 		t.Errorf("stuck: %s: %s", cause, reason)
 	}
 }

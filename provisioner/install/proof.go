@@ -16,7 +16,7 @@ const ByBMCAddress identity.Key = "BMC address only"
 // identifiedBy returns the strongest value that the machine behind a node's BMC shares with what
 // was known before. This is known from the inventory, or from earlier work on the machine. If that is
 // a serial that other boards have too, it returns the value that tells the machine from them.
-func (c *Controller) identifiedBy(n inventory.Node, reported identity.Facts, m machines.Found) identity.Key {
+func (env *environment) identifiedBy(n inventory.Node, reported identity.Facts, m machines.Found) identity.Key {
 	known := []identity.Facts{n.Facts()}
 	if !m.New && (m.ConfiguredBy != "" || !m.LastPowerOn.IsZero()) {
 		known = append(known, m.Facts)
@@ -25,8 +25,8 @@ func (c *Controller) identifiedBy(n inventory.Node, reported identity.Facts, m m
 	switch bySerial := key == identity.KeySerial || key == identity.KeyChassisSerial; {
 	case !agrees:
 		return ByBMCAddress
-	case bySerial && !c.fleet.IsNode(n, identity.Facts{Serial: n.Serial}):
-		return cmp.Or(c.fleet.Match(reported).Key, key)
+	case bySerial && !env.fleet.IsNode(n, identity.Facts{Serial: n.Serial}):
+		return cmp.Or(env.fleet.Match(reported).Key, key)
 	}
 	return key
 }

@@ -22,12 +22,14 @@ func (n *node) mustLeaveEtcd() bool {
 
 // awaitEtcdTurn waits until the node is the only control plane of its cluster that leaves, and etcd
 // can do without it.
-func (n *node) awaitEtcdTurn(ctx context.Context) error {
+func (idn *identification) awaitEtcdTurn(ctx context.Context) error {
+	n := idn.node
+
 	if !n.mustLeaveEtcd() {
 		return nil
 	}
-	turn := n.c.etcdTurn(n.Cluster)
-	if !n.hasEtcdTurn && !turn.TryAcquire(1) {
+	turn := n.env.active.etcdTurn(n.Cluster)
+	if !idn.turns.hasEtcdTurn && !turn.TryAcquire(1) {
 		if err := n.tell("waiting for its turn: control planes leave etcd one at a time"); err != nil {
 			return err
 		}
@@ -35,14 +37,14 @@ func (n *node) awaitEtcdTurn(ctx context.Context) error {
 			return err
 		}
 	}
-	n.hasEtcdTurn = true
+	idn.turns.hasEtcdTurn = true
 	var told *Failure
-	_, err := n.watch(ctx, n.c.budgets().ReadyTimeout, func(ctx context.Context) (transition, error) {
+	_, err := n.watch(ctx, n.env.budgets().ReadyTimeout, func(ctx context.Context) (transition, error) {
 		m, err := n.observe(ctx, observation.Target{Loss: true})
 		if err != nil {
 			return transition{}, err
 		}
-		_, refusals := preflight.Check(m, preflight.Reinstall, n.consent(m))
+		_, refusals := preflight.Check(m, preflight.Reinstall, idn.permits.consent(m))
 		i := slices.IndexFunc(refusals, func(r preflight.Refusal) bool { return failureOf(r).Cause == CauseEtcd })
 		switch {
 		case i < 0: // the preflight before the power cycle decides about the rest
@@ -57,44 +59,44 @@ func (n *node) awaitEtcdTurn(ctx context.Context) error {
 }
 
 // endEtcdTurn lets the next control plane leave.
-func (n *node) endEtcdTurn() {
-	if n.hasEtcdTurn {
-		n.hasEtcdTurn = false
-		n.c.etcdTurn(n.Cluster).Release(1)
+func (tn *turns) endEtcdTurn() {
+	if tn.hasEtcdTurn {
+		tn.hasEtcdTurn = false
+		tn.node.env.active.etcdTurn(tn.node.Cluster).Release(1)
 	}
 }
 
 // etcdTurn returns the semaphore that lets one control plane of a cluster leave at a time.
-func (c *Controller) etcdTurn(cluster string) *semaphore.Weighted {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.etcdTurns[cluster] == nil {
-		c.etcdTurns[cluster] = semaphore.NewWeighted(1)
+func (an *activeNodes) etcdTurn(cluster string) *semaphore.Weighted {
+	an.mu.Lock()
+	defer an.mu.Unlock()
+	if an.etcdTurns[cluster] == nil {
+		an.etcdTurns[cluster] = semaphore.NewWeighted(1)
 	}
-	return c.etcdTurns[cluster]
+	return an.etcdTurns[cluster]
 }
 
-// leaveEtcd is a step of powerCycle. It removes the node from etcd right before its power-off.
+// leaveEtcd is a step of the power cycle. It removes the node from etcd right before its power-off.
 // After a crash it is repeated, finds no member, and is done (I8).
-func leaveEtcd(ctx context.Context, n *node) (transition, error) {
-	if err := n.permitCycle(ctx); err != nil {
-		return transition{}, n.disarm(ctx, err)
+func (pc *powerCycle) leaveEtcd(ctx context.Context) (transition, error) {
+	if err := pc.permits.permitCycle(ctx); err != nil {
+		return transition{}, pc.bmc.disarm(ctx, err)
 	}
-	if err := n.handOverVIP(ctx); err != nil {
-		return transition{}, n.disarm(ctx, err)
+	if err := pc.handOverVIP(ctx); err != nil {
+		return transition{}, pc.bmc.disarm(ctx, err)
 	}
-	by, err := n.removeMember(ctx)
+	by, err := pc.permits.removeMember(ctx)
 	switch {
 	case err != nil:
-		return transition{}, n.disarm(ctx, failed(CauseEtcd, "%w; it was not powered off", err))
+		return transition{}, pc.bmc.disarm(ctx, failed(CauseEtcd, "%w; it was not powered off", err))
 	case by == "":
-		return transition{State: Armed, Step: stepPoweringOff, Message: "was not an etcd member; " + n.cycleWords()}, nil
+		return transition{State: Armed, Step: stepPoweringOff, Message: "was not an etcd member; " + pc.cycleWords()}, nil
 	}
-	return transition{State: Armed, Step: stepPoweringOff, Message: by + " removed it from etcd; " + n.cycleWords()}, nil
+	return transition{State: Armed, Step: stepPoweringOff, Message: by + " removed it from etcd; " + pc.cycleWords()}, nil
 }
 
 // removeMember lets another control plane remove the node from etcd. It returns that one's name, or "" if the
 // node was no member.
-func (n *node) removeMember(ctx context.Context) (by string, err error) {
-	return n.permit.LeaveEtcd(ctx, func(m *observation.Machine) preflight.EtcdRemover { return n.c.adminOf(m.Node) })
+func (pm *permits) removeMember(ctx context.Context) (by string, err error) {
+	return pm.permit.LeaveEtcd(ctx, func(m *observation.Machine) preflight.EtcdRemover { return pm.node.env.adminOf(m.Node) })
 }

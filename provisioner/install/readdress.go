@@ -11,8 +11,8 @@ import (
 // A node may get its ip while it waits in maintenance at another address. It needs no power cycle
 // for that: its machine config is sent to where it is, and the config moves it to its ip.
 
-func (c *Controller) inMaintenance(n inventory.Node, o talos.Observation) bool {
-	return o.State == talos.Maintenance && c.fleet.IsNode(n, o.Facts)
+func (env *environment) inMaintenance(n inventory.Node, o talos.Observation) bool {
+	return o.State == talos.Maintenance && env.fleet.IsNode(n, o.Facts)
 }
 
 // formerHost returns where this run confirmed the node in maintenance, if that is not its ip and the
@@ -26,13 +26,15 @@ func (n *node) formerHost() string {
 
 // followLease finds a node that has left its former address without a config. Our DHCP server
 // reserves the ip for it, so it moves there when it renews its lease.
-func (n *node) followLease(ctx context.Context) {
-	there := func(host string) bool { return n.c.inMaintenance(n.Node, n.c.opts.Prober.Probe(ctx, host)) }
+func (cf *configuration) followLease(ctx context.Context) {
+	n := cf.node
+
+	there := func(host string) bool { return n.env.inMaintenance(n.Node, n.env.opts.Prober.Probe(ctx, host)) }
 	former := n.formerHost()
 	if former == "" || there(former) {
 		return
 	}
-	for _, host := range []string{n.IP, leasedTo(n.c.leases(), []string{n.bootMAC()})} {
+	for _, host := range []string{n.IP, leasedTo(n.env.leases(), []string{n.bootMAC()})} {
 		if host != "" && host != former && there(host) {
 			n.amend(func(r *store.Node) { r.Address = host })
 			return
@@ -41,22 +43,26 @@ func (n *node) followLease(ctx context.Context) {
 }
 
 // lookAtFormerHost finds a node that did not take a config whose answer was lost.
-func (n *node) lookAtFormerHost(ctx context.Context) (transition, error) {
+func (db *diskBoot) lookAtFormerHost(ctx context.Context) (transition, error) {
+	n := db.node
+
 	host := n.formerHost()
-	if host == "" || step(n.snapshot().Step) != stepUnsure || !n.c.inMaintenance(n.Node, n.c.opts.Prober.Probe(ctx, host)) {
+	if host == "" || step(n.snapshot().Step) != stepUnsure || !n.env.inMaintenance(n.Node, n.env.opts.Prober.Probe(ctx, host)) {
 		return transition{}, nil
 	}
-	return n.judgeUncertified(ctx, host)
+	return db.judgeUncertified(ctx, host)
 }
 
 // leaseInPlaceOfIP returns the address from DHCP at which a node waits for its config, or "". An
 // image that takes no ip= has its ip only if the card with the reservation booted.
-func (n *node) leaseInPlaceOfIP(ctx context.Context) string {
-	source := n.observed().source
+func (nb *networkBoot) leaseInPlaceOfIP(ctx context.Context) string {
+	n := nb.node
+
+	source := n.trace.observed().source
 	if n.IP == "" || takesArguments(n.Node) || !n.goal.Installs() || !source.IsValid() || source.String() == n.IP {
 		return ""
 	}
-	if !n.c.inMaintenance(n.Node, n.c.opts.Prober.Probe(ctx, source.String())) {
+	if !n.env.inMaintenance(n.Node, n.env.opts.Prober.Probe(ctx, source.String())) {
 		return ""
 	}
 	return source.String()

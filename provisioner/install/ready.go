@@ -13,66 +13,93 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// awaitReady is the handler of Installed. The node joins its cluster, until Talos is running and
+// join is the phase in which an installed node becomes a working member of its cluster.
+type join struct {
+	node    *node
+	guards  *serviceGuards
+	waiting *waiting
+	etcd    *etcdBootstrap
+
+	// obstacle says why the node was not Ready when it was last asked.
+	obstacle string
+}
+
+// awaitService only lets a node that was drained become Ready when its workloads are back (I27).
+func (jn *join) awaitService(ctx context.Context) (transition, error) {
+	next, err := jn.awaitReady(ctx)
+
+	mayBeDrained := jn.guards.works || jn.node.snapshot().Reinstall
+	if err != nil || next.State != Ready || !mayBeDrained || jn.node.env.current().Guards == nil {
+		return next, err
+	}
+
+	return next, workloadGuard{jn.node}.awaitReturn(ctx, jn.guards.returnToService)
+}
+
+// awaitReady is the work of Installed. The node joins its cluster, until Talos is running and
 // Kubernetes reports it as Ready. In a new cluster, one node bootstraps etcd before.
-func awaitReady(ctx context.Context, n *node) (transition, error) {
-	return n.watch(ctx, n.readyTimeLeft(), n.lookReady, func() (transition, error) {
-		if n.readyTimeLeft() > 0 {
-			return awaitReady(ctx, n)
+func (jn *join) awaitReady(ctx context.Context) (transition, error) {
+	return jn.node.watch(ctx, jn.readyTimeLeft(), jn.lookReady, func() (transition, error) {
+		if jn.readyTimeLeft() > 0 {
+			return jn.awaitReady(ctx)
 		}
-		return n.readyFailed(ctx)
+		return jn.readyFailed(ctx)
 	})
 }
 
 // readyTimeLeft does not count while a control plane waits for a person, because the bootstrap waits for it. Nor does it
 // while a bootstrap step runs.
-func (n *node) readyTimeLeft() time.Duration {
+func (jn *join) readyTimeLeft() time.Duration {
+	n := jn.node
+
 	since := latest(n.snapshot().Since, n.run.steps.lastWork())
 	if waited := n.run.waitedForPerson.Load(); waited != nil {
 		since = latest(since, *waited)
 	}
-	return remaining(since, n.c.budgets().ReadyTimeout)
+	return remaining(since, n.env.budgets().ReadyTimeout)
 }
 
-func (n *node) lookReady(ctx context.Context) (transition, error) {
-	if err := n.bootstrap(ctx); err != nil {
+func (jn *join) lookReady(ctx context.Context) (transition, error) {
+	n := jn.node
+
+	if err := jn.etcd.bootstrap(ctx); err != nil {
 		return transition{}, err
 	}
 	for _, host := range n.hosts() {
 		running := n.admin.Inspect(ctx, host)
-		if !running.Reached || n.IP == "" && !n.c.fleet.IsNode(n.Node, running.Facts) {
+		if !running.Reached || n.IP == "" && !n.env.fleet.IsNode(n.Node, running.Facts) {
 			continue
 		}
-		n.waiting.failures = running.PersistentFailures()
-		n.waiting.stall = running.Stall
-		n.waiting.crashes = slices.DeleteFunc(slices.Clone(running.Crashes), func(c talos.Crash) bool { return c.Service == running.Stall.Pull.Service })
-		n.waiting.unregistered = !running.Kubernetes.Registered && !running.Kubernetes.Unregistered
-		n.waiting.nodeNotReady = running.Kubernetes.Registered && !running.Kubernetes.Ready
-		if n.run.steps.failure() != nil && n.awaitsNetwork(running) {
+		jn.waiting.failures = running.PersistentFailures()
+		jn.waiting.stall = running.Stall
+		jn.waiting.crashes = slices.DeleteFunc(slices.Clone(running.Crashes), func(c talos.Crash) bool { return c.Service == running.Stall.Pull.Service })
+		jn.waiting.unregistered = !running.Kubernetes.Registered && !running.Kubernetes.Unregistered
+		jn.waiting.nodeNotReady = running.Kubernetes.Registered && !running.Kubernetes.Ready
+		if n.run.steps.failure() != nil && jn.awaitsNetwork(running) {
 			return transition{State: Installed, Step: stepNoNetwork, Message: "runs as " + running.Kubernetes.Name + " in Kubernetes, and is not Ready: the bootstrap steps have stopped"}, nil
 		}
-		if n.defaultGoal && n.awaitsNetwork(running) {
+		if n.defaultGoal && jn.awaitsNetwork(running) {
 			return transition{State: Installed, Step: stepNoNetwork, Message: fmt.Sprintf("runs as %s in Kubernetes, which has no CNI, as set in the machine configs: install the CNI now, with the kubeconfig of %s", running.Kubernetes.Name, advice.Kubeconfig.Of(n.Cluster).Inline())}, nil
 		}
-		if n.lastObstacle = notReady(running); n.lastObstacle != "" {
-			if err := tellCauses(ctx, n); err != nil {
+		if jn.obstacle = notReady(running); jn.obstacle != "" {
+			if err := jn.tellCauses(ctx); err != nil {
 				return transition{}, err
 			}
-			return transition{}, n.tellWaiting(cmp.Or(n.bootstrapWaits, n.lastObstacle))
+			return transition{}, jn.waiting.tell(cmp.Or(jn.etcd.obstacle, jn.obstacle))
 		}
 		n.rememberAddress(host, running.Version)
 		message := "is Ready in Kubernetes as " + running.Kubernetes.Name
 		if running.Kubernetes.Unregistered {
 			message = "runs its services and registers no Kubernetes node, as set in its machine config"
 		}
-		if len(n.waiting.failures) > 0 { // such as a manifest that Talos cannot read
-			message += ", but " + n.waiting.failureText() + "; see " + advice.Health.Of(n.Cluster).Inline()
+		if len(jn.waiting.failures) > 0 { // such as a manifest that Talos cannot read
+			message += ", but " + jn.waiting.failureText() + "; see " + advice.Health.Of(n.Cluster).Inline()
 		}
 		return transition{State: Ready, Message: message}, nil
 	}
-	n.waiting.nodeNotReady = false
-	n.lastObstacle = "its Talos API does not respond"
-	return transition{}, n.tellWaiting(n.lastObstacle)
+	jn.waiting.nodeNotReady = false
+	jn.obstacle = "its Talos API does not respond"
+	return transition{}, jn.waiting.tell(jn.obstacle)
 }
 
 // notReady says why a running node is not Ready yet, or returns "".
@@ -96,72 +123,76 @@ func notReady(r talos.Running) string {
 
 // awaitsNetwork reports whether only a network plug-in is missing, which a person must install
 // after the cluster is up.
-func (n *node) awaitsNetwork(r talos.Running) bool {
+func (jn *join) awaitsNetwork(r talos.Running) bool {
+	n := jn.node
+
 	unmet := machinestatus.ParseUnmet(r.Unmet)
 	others := slices.ContainsFunc(unmet, func(c machinestatus.Condition) bool { return c.Name != machinestatus.NodeReady })
-	return stageInstalled[r.Stage] && r.Kubernetes.Registered && !r.Kubernetes.Ready && !others && !n.run.steps.bringCNI() && !n.c.bringsNetwork(n.Cluster)
+	return stageInstalled[r.Stage] && r.Kubernetes.Registered && !r.Kubernetes.Ready && !others && !n.run.steps.bringCNI() && !n.env.bringsNetwork(n.Cluster)
 }
 
 // bringsNetwork reports whether the machine configs of a cluster install a network plug-in, or
 // manifests that may contain one.
-func (c *Controller) bringsNetwork(cluster string) bool {
-	for _, n := range c.current().of(cluster) {
-		if config, has, err := c.configOf(n); err != nil || has && config.BringsNetwork() {
+func (env *environment) bringsNetwork(cluster string) bool {
+	for _, n := range env.current().of(cluster) {
+		if config, has, err := env.configOf(n); err != nil || has && config.BringsNetwork() {
 			return true
 		}
 	}
 	return false
 }
 
-func (n *node) readyFailed(ctx context.Context) (transition, error) {
-	timeout := n.c.budgets().ReadyTimeout
-	if n.c.clusterGrows(n.Cluster, timeout) {
+func (jn *join) readyFailed(ctx context.Context) (transition, error) {
+	n := jn.node
+
+	timeout := n.env.budgets().ReadyTimeout
+	if n.env.active.clusterGrows(n.Cluster, timeout) {
 		return transition{}, nil
 	}
-	if n.waiting.stall.HasCause() {
-		return transition{}, explainStall(n, timeout)
+	if jn.waiting.stall.HasCause() {
+		return transition{}, jn.explainStall(timeout)
 	}
-	if waits := n.bootstrapWaits; waits != "" {
-		return transition{}, failed(CauseBootstrap, "etcd was not bootstrapped within %s: %s", timeout, n.waiting.withCrashes(waits))
+	if waits := jn.etcd.obstacle; waits != "" {
+		return transition{}, failed(CauseBootstrap, "etcd was not bootstrapped within %s: %s", timeout, jn.waiting.withCrashes(waits))
 	}
-	failure := failed(CauseNotReady, "after %s %s", timeout, n.waiting.withCrashes(n.lastObstacle))
-	if causes := readCauses(ctx, n); causes != "" {
+	failure := failed(CauseNotReady, "after %s %s", timeout, jn.waiting.withCrashes(jn.obstacle))
+	if causes := jn.readCauses(ctx); causes != "" {
 		failure.Err = fmt.Errorf("%w; %s", failure.Err, causes)
 	}
 
 	talosctl := func(words ...string) string { return advice.Talosctl(words...).For(advice.Subject{Host: n.host()}) }
 
-	switch crashes := n.waiting.crashes; {
+	switch crashes := jn.waiting.crashes; {
 	case len(crashes) > 0 && crashes[0].Service == "kubelet": // Talos has no log of it before its image is pulled
 		failure.Hint = "check kubernetesVersion and the kubelet's settings for the error that Talos reports; " + talosctl("dmesg") +
 			" has more; after a correction, " + advice.Install.Of(n.Cluster).Inline() + " continues"
 	case len(crashes) > 0:
 		failure.Hint = "check the machine config for the error that Talos reports; " + talosctl("logs", crashes[0].Service) +
 			" has the whole log; retry to continue waiting"
-	case len(n.waiting.failures) > 0:
+	case len(jn.waiting.failures) > 0:
 		failure.Hint = "fix the machine config for the error that Talos reports; " + talosctl("logs", "controller-runtime") +
 			" has the whole log; retry to continue waiting"
-	case n.waiting.unregistered:
+	case jn.waiting.unregistered:
 		failure.Hint = "it has not registered with Kubernetes: check that it can pull " + cmp.Or(n.config.Images()[talos.Kubelet], "the kubelet") +
 			", its time servers, the cluster's endpoint and the flags of the API server; " +
 			talosctl("logs", "controller-runtime") + " has Talos' errors; after a correction, " +
 			advice.Install.Of(n.Cluster).Inline() + " continues"
-	case !n.c.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
+	case !n.env.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
 		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see " + advice.Bootstrap.Of(n.Cluster).With("--dry-run").Inline() + ", check the CNI's pods and retry"
-	case !n.c.bringsNetwork(n.Cluster):
+	case !n.env.bringsNetwork(n.Cluster):
 		failure.Hint = "the machine configs install no CNI, without which no node is Ready: install one, with the kubeconfig of " + advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
-	case n.config.NetworkFromManifests() && n.waiting.nodeNotReady:
+	case n.config.NetworkFromManifests() && jn.waiting.nodeNotReady:
 		failure.Hint = "the CNI may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of " + advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
 	}
 	return transition{}, failure
 }
 
 // explainStall names only what Talos has named, because the unmet conditions follow from that.
-func explainStall(n *node, timeout time.Duration) *Failure {
-	stall := n.waiting.stall
+func (jn *join) explainStall(timeout time.Duration) *Failure {
+	stall := jn.waiting.stall
 
 	f := failed(CauseNotReady, "after %s, %s", timeout, stall.Describe())
-	if n.bootstrapWaits != "" {
+	if jn.etcd.obstacle != "" {
 		f.Cause = CauseBootstrap
 	}
 
@@ -170,7 +201,7 @@ func explainStall(n *node, timeout time.Duration) *Failure {
 		work = "reattach or replace the disk of that volume, or correct the volume in the machine config"
 	}
 
-	f.Hint = work + "; then " + advice.Install.Of(n.Cluster).Inline() + " continues"
+	f.Hint = work + "; then " + advice.Install.Of(jn.node.Cluster).Inline() + " continues"
 
 	return f
 }
@@ -178,10 +209,10 @@ func explainStall(n *node, timeout time.Duration) *Failure {
 // clusterGrows reports whether a control plane of the run is not installed yet, or was installed
 // less than timeout ago. Before all of them are installed, etcd is not bootstrapped, and no node of
 // the cluster can be Ready.
-func (c *Controller) clusterGrows(cluster string, timeout time.Duration) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, n := range c.nodes {
+func (an *activeNodes) clusterGrows(cluster string, timeout time.Duration) bool {
+	an.mu.Lock()
+	defer an.mu.Unlock()
+	for _, n := range an.nodes {
 		if n.Cluster != cluster || !n.config.ControlPlane() {
 			continue
 		}

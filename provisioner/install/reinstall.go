@@ -26,7 +26,7 @@ import (
 
 // checkFit compares the machine config with the machine that is to be wiped, and notes its disks in m.
 // unknown says what could not be checked.
-func (c *Controller) checkFit(ctx context.Context, p PlanNode, m *observation.Machine) (refusal *Failure, unknown string) {
+func (pl *planner) checkFit(ctx context.Context, p PlanNode, m *observation.Machine) (refusal *Failure, unknown string) {
 	if !p.Until.Installs() {
 		return nil, ""
 	}
@@ -38,12 +38,12 @@ func (c *Controller) checkFit(ctx context.Context, p PlanNode, m *observation.Ma
 	if m.System != observation.Configured {
 		return nil, "its disks and its installer cannot be checked in advance, because there is no access to its Talos API"
 	}
-	return c.findInstallDisk(ctx, p.config, m)
+	return pl.env.findInstallDisk(ctx, p.config, m)
 }
 
 // findInstallDisk notes in m the disks of a configured node, and the one that a machine config selects.
-func (c *Controller) findInstallDisk(ctx context.Context, config machineconfig.Config, m *observation.Machine) (refusal *Failure, unknown string) {
-	disks, err := c.adminOf(m.Node).Disks(ctx, m.Host)
+func (env *environment) findInstallDisk(ctx context.Context, config machineconfig.Config, m *observation.Machine) (refusal *Failure, unknown string) {
+	disks, err := env.adminOf(m.Node).Disks(ctx, m.Host)
 	if err != nil {
 		return nil, fmt.Sprintf("its disks cannot be checked in advance: %v", err)
 	}
@@ -52,7 +52,7 @@ func (c *Controller) findInstallDisk(ctx context.Context, config machineconfig.C
 		err = fmt.Errorf("its install disk %s is a remote volume, which is missing in maintenance mode", target.DevPath)
 	}
 	if err != nil {
-		return c.withDiskHint(m.Node, nil, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
+		return env.withDiskHint(m.Node, nil, held(CauseInstallDisk, "it was not wiped, because it could not be installed afterwards: %w", err)), ""
 	}
 	if m.Disks, m.InstallDisk = disks, target.DevPath; target.Members != nil {
 		m.Mirror = target
@@ -70,18 +70,18 @@ func wiped(disks []talos.Disk) []talos.Disk {
 }
 
 // judgeWipe decides about a machine that was named with --reinstall.
-func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.Machine, request Request) PlanNode {
+func (pl *planner) judgeWipe(ctx context.Context, p PlanNode, m *observation.Machine, request Request) PlanNode {
 	if refusal := cannotWipe(p.node); refusal != nil && (m.RunsConfig() || p.installedBy != "" || m.Role == observation.ControlPlane) {
 		return p.refuse(refusal)
 	}
-	refusal, unknown := c.checkFit(ctx, p, m)
+	refusal, unknown := pl.checkFit(ctx, p, m)
 	if refusal != nil {
 		return p.refuse(refusal)
 	}
-	p.beforeEtcd = awaitsFirstEtcd(ctx, c, m)
+	p.beforeEtcd = pl.awaitsFirstEtcd(ctx, m)
 	m.Declared, p.InstallDisk = declaredVolumes(p.config.Data()), m.InstallDisk
-	if p = p.permitted(m, preflight.Reinstall, c.consentOf(p, request)); p.failure != nil {
-		return explainEtcdHold(c, p, m)
+	if p = p.permitted(m, preflight.Reinstall, pl.consentOf(p, request)); p.failure != nil {
+		return pl.explainEtcdHold(p, m)
 	}
 	reason := []string{"a configured Talos will be wiped: named with --reinstall"}
 	if !m.RunsConfig() {
@@ -110,7 +110,7 @@ func (c *Controller) judgeWipe(ctx context.Context, p PlanNode, m *observation.M
 	if request.WipeDataDisks == "" {
 		p.Warnings = append(p.Warnings, warnOfSurvivingBootDisks(m)...)
 	}
-	p.Warnings = append(p.Warnings, c.vipWarnings(ctx, m, !request.AcceptDataLoss)...)
+	p.Warnings = append(p.Warnings, pl.vipWarnings(ctx, m, !request.AcceptDataLoss)...)
 	if unknown != "" {
 		reason = append(reason, unknown)
 	}
@@ -126,17 +126,17 @@ func isOlder(version, than string) bool {
 
 // checkSameMachine refuses to go on with a reinstallation if the node's BMC has another machine than the one
 // that the unfinished run began with. A daemon names the node again without a person (I15).
-func (c *Controller) checkSameMachine(p PlanNode, m *observation.Machine, unfinished string) *Failure {
+func (pl *planner) checkSameMachine(p PlanNode, m *observation.Machine, unfinished string) *Failure {
 	if !p.Reinstall || unfinished == "" {
 		return nil
 	}
-	before, errMachine := machines.At(c.opts.Store, p.node)
-	r, errRecord := before.Record(c.opts.Store)
+	before, errMachine := machines.At(pl.env.opts.Store, p.node)
+	r, errRecord := before.Record(pl.env.opts.Store)
 	switch err := errors.Join(errMachine, errRecord); {
 	case err != nil:
 		return held(CauseInternal, "read which machine run %s was reinstalling: %w", unfinished, err)
 	case before.ID == m.Known.ID || r.Run != unfinished || !r.Reinstall || !touched(r):
-		return c.checkApprovedName(p, m)
+		return pl.checkApprovedName(p, m)
 	}
 	f := held(CauseIdentity, "run %s started reinstalling it, and its BMC at %s now reports another machine", unfinished, p.BMC)
 	f.Hint = "fix bmc.address or the cabling; to wipe this machine, pass it to --reinstall again"
@@ -144,8 +144,8 @@ func (c *Controller) checkSameMachine(p PlanNode, m *observation.Machine, unfini
 }
 
 // checkApprovedName refuses a repeated command whose node name has since passed to another machine (I11).
-func (c *Controller) checkApprovedName(p PlanNode, m *observation.Machine) *Failure {
-	run, _, err := c.opts.Store.UnfinishedRun(p.Cluster, c.opts.Site)
+func (pl *planner) checkApprovedName(p PlanNode, m *observation.Machine) *Failure {
+	run, _, err := pl.env.opts.Store.UnfinishedRun(p.Cluster, pl.env.opts.Site)
 	if err != nil {
 		return held(CauseInternal, "read the unfinished run of %s: %w", p.Cluster, err)
 	}
@@ -156,7 +156,7 @@ func (c *Controller) checkApprovedName(p PlanNode, m *observation.Machine) *Fail
 	if isApproved || !slices.Contains(byName.Changes, approval.Reinstall) {
 		return nil
 	}
-	known, err := c.opts.Store.Machines()
+	known, err := pl.env.opts.Store.Machines()
 	if err != nil {
 		return held(CauseInternal, "read which machine run %s was reinstalling: %w", run.ID, err)
 	}
@@ -176,16 +176,18 @@ func awaitsWipe(m *observation.Machine, unfinished string) bool {
 
 // pullInstaller lets a node that is to be wiped pull the installer of its config. A wrong tag or a
 // registry out of reach would otherwise be found when the node is gone.
-func (n *node) pullInstaller(ctx context.Context) error {
+func (idn *identification) pullInstaller(ctx context.Context) error {
+	n := idn.node
+
 	image := n.config.Install().Image
-	if n.pulled || n.begun || !n.reinstall || image == "" || n.snapshot().FormerSystem == "" {
+	if idn.pulled || n.begun || !n.reinstall || image == "" || n.snapshot().FormerSystem == "" {
 		return nil
 	}
 	if err := n.tell("pulling its installer before the wipe: " + image); err != nil {
 		return err
 	}
 	err := n.admin.Pull(ctx, n.plannedHost, image, nil)
-	if n.pulled = true; err == nil || errors.Is(err, talos.ErrNotSupported) || ctx.Err() != nil {
+	if idn.pulled = true; err == nil || errors.Is(err, talos.ErrNotSupported) || ctx.Err() != nil {
 		return ctx.Err()
 	}
 	return held(CauseInstaller, "it was not wiped, because it cannot pull its installer: %w", err)

@@ -15,7 +15,7 @@ import (
 
 // judgeConfig compares the config that a node is to be installed with, its past and its NICs. It refuses one that has lost
 // patches (I20), and names the keys that a reinstallation changes.
-func (c *Controller) judgeConfig(ctx context.Context, p PlanNode, m *observation.Machine) PlanNode {
+func (pl *planner) judgeConfig(ctx context.Context, p PlanNode, m *observation.Machine) PlanNode {
 	if p.Action != ActionInstall && p.Action != ActionConfigure || p.config.Data() == nil {
 		return p
 	}
@@ -23,7 +23,7 @@ func (c *Controller) judgeConfig(ctx context.Context, p PlanNode, m *observation
 	_, was := path.Split(p.Was)
 	err := p.config.Lacks(p.node, machineconfig.Config{}, was)
 	if err == nil && p.Reinstall && m.System == observation.Configured {
-		found, err = drift.Of(ctx, c.adminOf(p.node), m.Host, p.node, p.config)
+		found, err = drift.Of(ctx, pl.env.adminOf(p.node), m.Host, p.node, p.config)
 	}
 	keys := make([]string, 0, len(found.Keys))
 	for _, k := range found.Keys {
@@ -41,5 +41,5 @@ func (c *Controller) judgeConfig(ctx context.Context, p PlanNode, m *observation
 	case len(keys) > 0:
 		p.Warnings = append(p.Warnings, "its new machine config differs from the running one: "+strings.Join(keys, ", "))
 	}
-	return c.judgeNICs(ctx, p, m)
+	return pl.judgeNICs(ctx, p, m)
 }

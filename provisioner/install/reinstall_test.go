@@ -11,7 +11,7 @@ import (
 
 // reinstalling returns node-1 while it is reinstalled. The given installation answers at its
 // address, with the cluster's certificate.
-func reinstalling(t *testing.T, state State, at step, system string) (*Controller, *node) {
+func reinstalling(t *testing.T, state State, at step, system string) (*Controller, *pipeline) {
 	t.Helper()
 	running := etcdOf(board1, true)
 	running.SystemVolume = system
@@ -37,7 +37,7 @@ func TestI6TheOldInstallationIsNotTakenForTheNewOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			_, n := reinstalling(t, Configured, stepNone, tt.system)
-			next, err := n.lookInstalled(t.Context())
+			next, err := n.diskBoot.lookInstalled(t.Context())
 			if causeOf(err) != tt.cause || (next.State == Installed) != (tt.cause == "") {
 				t.Errorf("%+v, %v; want cause %q", next, err, tt.cause)
 			}
@@ -62,8 +62,8 @@ func TestI8TheOldInstallationHasNotFetchedTheNewConfig(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			_, n := reinstalling(t, Booting, step(stageInitramfs), tt.system)
-			n.seen.stage, n.resumed, n.seen.handedOut = stageInitramfs, tt.resumed, tt.handedOut
-			if next, err := n.probe(t.Context()); err != nil || next.State != tt.want {
+			n.trace.seen.stage, n.resumed, n.trace.seen.handedOut = stageInitramfs, tt.resumed, tt.handedOut
+			if next, err := n.networkBoot.probe(t.Context()); err != nil || next.State != tt.want {
 				t.Errorf("%+v, %v; want %s", next, err, tt.want)
 			}
 		})
@@ -79,12 +79,12 @@ func TestI8ARunRemembersWhichInstallationItWipes(t *testing.T) {
 		running := etcdOf(board1, false)
 		running.SystemVolume = "old"
 		m := &observation.Machine{Node: n.Node, System: observation.Configured, Running: running}
-		p := c.judge(t.Context(), n.Node, m, Request{Until: UntilReady, Reinstall: map[string]bool{n.ID(): reinstall}}, "")
-		known, err := machines.Load(c.opts.Store)
+		p := c.planner.judge(t.Context(), n.Node, m, Request{Until: UntilReady, Reinstall: map[string]bool{n.ID(): reinstall}}, "")
+		known, err := machines.Load(c.env.opts.Store)
 		if err != nil {
 			t.Fatal(err)
 		}
-		made, err := c.newNode(&run{}, p, known)
+		made, err := c.env.newNode(&run{}, p, known)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,52 +12,54 @@ import (
 // nothing has happened to it, straight to stepPoweringOn, in which it may have been restarted (I8).
 
 // cycleWords says in an event what begins with stepPoweringOff.
-func (n *node) cycleWords() string {
-	if n.BMC.NeverOff {
+func (pc *powerCycle) cycleWords() string {
+	if pc.node.BMC.NeverOff {
 		return "preparing the restart"
 	}
 	return "powering off"
 }
 
-// prepareRestart is a step of powerCycle. The wait comes first, so that the permit is new at the restart (I15).
-func prepareRestart(ctx context.Context, n *node) (transition, error) {
-	if err := n.c.powerOns.Wait(ctx, n.powerGroups()...); err != nil {
-		return transition{}, n.disarm(ctx, err)
+// prepareRestart is a step of the power cycle. The wait comes first, so that the permit is new at the restart (I15).
+func (pc *powerCycle) prepareRestart(ctx context.Context) (transition, error) {
+	if err := pc.gate.powerOns.Wait(ctx, pc.node.powerGroups()...); err != nil {
+		return transition{}, pc.bmc.disarm(ctx, err)
 	}
-	if err := n.permitCycle(ctx); err != nil {
-		return transition{}, n.disarm(ctx, err)
+	if err := pc.permits.permitCycle(ctx); err != nil {
+		return transition{}, pc.bmc.disarm(ctx, err)
 	}
 	// The machine may have booted since it was armed, which uses the override up.
-	if _, err := n.armBoot(ctx); err != nil {
+	if _, err := pc.bmc.armBoot(ctx, pc.permits.permit); err != nil {
 		return transition{}, explainMustBeOff(err)
 	}
-	n.beginAttempt()
-	n.restartDue = true
+	pc.node.beginAttempt()
+	pc.restartDue = true
 	return transition{State: Armed, Step: stepPoweringOn, Message: "restarting"}, nil
 }
 
 // restart sends the restart once. A BMC that shares a port may lose its answer because of the restart, so
 // then the machine's own requests decide (I4).
-func (n *node) restart(ctx context.Context) error {
-	n.restartDue = false
-	err := n.session.Restart(ctx, n.permit)
+func (pc *powerCycle) restart(ctx context.Context) error {
+	n := pc.node
+
+	pc.restartDue = false
+	err := pc.bmc.current.Restart(ctx, pc.permits.permit)
 	if errors.Is(err, bmc.ErrUnreachable) {
-		n.c.opts.Log.Warn("the BMC did not confirm the restart; waiting for the boot", "node", n.ID(), "error", err)
+		n.env.opts.Log.Warn("the BMC did not confirm the restart; waiting for the boot", "node", n.ID(), "error", err)
 	} else if err != nil {
-		return n.disarm(ctx, explainUpdate(n, err))
+		return pc.bmc.disarm(ctx, explainUpdate(n, err))
 	}
-	n.noteOff()
+	pc.guards.noteOff()
 	return nil
 }
 
 // missedRestart reports whether an earlier process is proven to have died before it sent the restart: a
 // Talos runs, and the override for one boot is still there. Without proof, the machine may be in its
 // self-test, and only the boot timeout leads to another restart (I7).
-func (n *node) missedRestart(ctx context.Context) bool {
-	if boot := n.session.Identity.Boot; !boot.InForce() || boot.Lasting() {
+func (pc *powerCycle) missedRestart(ctx context.Context) bool {
+	if boot := pc.bmc.current.Identity.Boot; !boot.InForce() || boot.Lasting() {
 		return false
 	}
-	m, err := n.observe(ctx, observation.Target{})
+	m, err := pc.node.observe(ctx, observation.Target{})
 	return err == nil && m.System != observation.Silent
 }
 

@@ -43,13 +43,13 @@ func (d dying) Restart(ctx context.Context) (err error) {
 func (s *sim) killAtRestart(sends bool, r Request) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	defer cancel()
-	dial, save := s.c.opts.Dial, s.c.saveRecord
-	s.c.opts.Dial = func(ctx context.Context, n inventory.Node) (BMC, error) {
+	dial, save := s.c.env.opts.Dial, s.c.env.saveRecord
+	s.c.env.opts.Dial = func(ctx context.Context, n inventory.Node) (BMC, error) {
 		b, err := dial(ctx, n)
 		client, _ := b.(*bmc.Client)
 		return dying{client, sends, cancel}, err
 	}
-	s.c.saveRecord = func(r store.Node, e store.Event, machines ...store.Machine) error {
+	s.c.env.saveRecord = func(r store.Node, e store.Event, machines ...store.Machine) error {
 		if ctx.Err() != nil {
 			return errKilled
 		}

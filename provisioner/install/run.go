@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -112,13 +111,13 @@ func (r *run) stopReason() string {
 // listening. If the state becomes unavailable, Run stops the work on all nodes and returns an
 // error.
 func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
-	if c.opts.Store == nil {
+	if c.env.opts.Store == nil {
 		return Summary{}, errors.New("run without a state store: after a crash, there would be no record of what was done")
 	}
 	if plan.request.Bootstrap && plan.steps.problem != nil {
 		return Summary{}, plan.steps.problem
 	}
-	if err := c.countEarlier(); err != nil {
+	if err := c.gate.countEarlier(); err != nil {
 		return Summary{}, err
 	}
 	ctx, release, err := c.claim(ctx, plan)
@@ -135,8 +134,8 @@ func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
 	if err != nil {
 		return Summary{}, err
 	}
-	defer c.unregister(nodes)
-	if err := c.reviewOutlets(ctx, plan); err != nil {
+	defer c.unregister(nodes...)
+	if err := c.proofs.reviewOutlets(ctx, plan); err != nil {
 		return Summary{}, err
 	}
 	if err := c.recordCluster(&plan); err != nil {
@@ -145,14 +144,14 @@ func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
 	if err := c.approve(r, plan, nodes); err != nil {
 		return Summary{}, err
 	}
-	if err := c.closeSteps(r); err != nil {
+	if err := c.steps.closeSteps(r); err != nil {
 		return Summary{}, err
 	}
 	summary, err := c.carryOut(ctx, r, plan, nodes)
 	if err == nil {
 		err = c.endCordons(ctx, r, plan)
 	}
-	if failed := errors.Join(r.steps.failure(), c.endHooks(ctx, r, "")); failed != nil {
+	if failed := errors.Join(r.steps.failure(), c.env.endHooks(ctx, r, "")); failed != nil {
 		err = errors.Join(err, failed)
 	}
 	return summary, err
@@ -176,12 +175,12 @@ func (c *Controller) claim(ctx context.Context, plan Plan) (working context.Cont
 			ids = append(ids, "(bmc)/"+strings.TrimSpace(key))
 		}
 	}
-	return c.claimKeys(ctx, plan.Cluster, plan.id, ids)
+	return c.env.claimKeys(ctx, plan.Cluster, plan.id, ids)
 }
 
 // claimKeys takes the exclusive right to some keys for a run.
-func (c *Controller) claimKeys(ctx context.Context, cluster, run string, keys []string) (working context.Context, release func(), err error) {
-	claim, err := c.opts.Store.Claim(ctx, keys, "run "+run)
+func (env *environment) claimKeys(ctx context.Context, cluster, run string, keys []string) (working context.Context, release func(), err error) {
+	claim, err := env.opts.Store.Claim(ctx, keys, "run "+run)
 	switch {
 	case errors.Is(err, store.ErrClaimed):
 		return nil, nil, fmt.Errorf("run %s: %w: %w", cluster, ErrBusy, err)
@@ -201,7 +200,7 @@ func (c *Controller) claimKeys(ctx context.Context, cluster, run string, keys []
 		bounded, stop := context.WithTimeout(context.WithoutCancel(ctx), claimTimeout)
 		defer stop()
 		if err := claim.Release(bounded); err != nil {
-			c.opts.Log.Warn("the claim on the nodes of a run could not be released; it will expire", "run", run, "error", err)
+			env.opts.Log.Warn("the claim on the nodes of a run could not be released; it will expire", "run", run, "error", err)
 		}
 	}, nil
 }
@@ -211,14 +210,14 @@ func (c *Controller) carryOut(ctx context.Context, r *run, plan Plan, nodes []*n
 	work, working := errgroup.WithContext(ctx)
 	var living sync.WaitGroup
 	living.Add(len(nodes))
-	for _, n := range nodes {
+	for i, p := range plan.included() {
 		work.Go(func() error {
 			defer living.Done()
-			return n.live(working)
+			return newPipeline(nodes[i], p, c.gate, c.proofs).drive(working)
 		})
 	}
 	nodesEnded := make(chan struct{})
-	work.Go(func() error { return c.carryOutSteps(working, r, nodesEnded) })
+	work.Go(func() error { return c.steps.carryOutSteps(working, r, nodesEnded) })
 	living.Wait()
 	close(nodesEnded)
 	if err := work.Wait(); err != nil {
@@ -233,21 +232,21 @@ func (c *Controller) carryOut(ctx context.Context, r *run, plan Plan, nodes []*n
 		return summary, err
 	}
 	if len(left) > 0 {
-		c.opts.Log.Warn("the run stays unfinished: an earlier process left some of its nodes half done, and this request did not select them", "run", r.ID, "cluster", r.Cluster, "nodes", left)
+		c.env.opts.Log.Warn("the run stays unfinished: an earlier process left some of its nodes half done, and this request did not select them", "run", r.ID, "cluster", r.Cluster, "nodes", left)
 		return summary, nil
 	}
-	return summary, c.opts.Store.FinishRun(r.Run, time.Now())
+	return summary, c.env.opts.Store.FinishRun(r.Run, time.Now())
 }
 
 // abandoned returns the nodes that an earlier process of the run may have power cycled, and that
 // this process did not work on. The run stays unfinished because of them, so that a later process
 // can continue (I8). Nodes that are no longer in the inventory do not count.
 func (c *Controller) abandoned(r *run, plan Plan) ([]string, error) {
-	records, err := c.opts.Store.Nodes(r.Cluster)
+	records, err := c.env.opts.Store.Nodes(r.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	known, err := machines.Load(c.opts.Store)
+	known, err := machines.Load(c.env.opts.Store)
 	if err != nil {
 		return nil, err
 	}
@@ -264,8 +263,8 @@ func (c *Controller) abandoned(r *run, plan Plan) ([]string, error) {
 		delete(open, p.node.ID())
 	}
 	var left []string
-	for _, n := range c.current().of(r.Cluster) {
-		if open[n.ID()] == nil || !n.Install || c.ofOtherSite(n) {
+	for _, n := range c.env.current().of(r.Cluster) {
+		if open[n.ID()] == nil || !n.Install || c.env.ofOtherSite(n) {
 			continue
 		}
 		// The name may be that of a machine from another cluster by now, which no process of this run would work on.
@@ -294,7 +293,7 @@ func (c *Controller) beginRun(plan Plan) (*run, error) {
 	if other != nil {
 		return nil, fmt.Errorf("run %s: %w: run %s has not finished", plan.Cluster, ErrBusy, other.ID)
 	}
-	stored, _, err := c.opts.Store.BeginRun(plan.storedRun())
+	stored, _, err := c.env.opts.Store.BeginRun(plan.storedRun())
 	r.Run = stored
 	if err != nil {
 		c.endRun(r)
@@ -313,43 +312,6 @@ func (c *Controller) endRun(r *run) {
 	}
 }
 
-// register makes nodes known to the boot services. If another run works on one of them, it
-// registers none.
-func (c *Controller) register(nodes ...*node) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, n := range nodes {
-		if c.nodes[n.ID()] != nil {
-			return fmt.Errorf("work on %s: %w", n.ID(), ErrBusy)
-		}
-	}
-	for _, n := range nodes {
-		c.nodes[n.ID()] = n
-		if n.outlet.Outlet != nil {
-			c.switched = append(c.switched, n)
-		}
-	}
-	return nil
-}
-
-// unregister removes nodes from the boot services. They get no install script any more (I3).
-func (c *Controller) unregister(nodes []*node) {
-	c.mu.Lock()
-	for _, n := range nodes {
-		if c.nodes[n.ID()] == n {
-			delete(c.nodes, n.ID())
-		}
-	}
-	c.switched = slices.DeleteFunc(c.switched, func(n *node) bool { return c.nodes[n.ID()] != n })
-	for source, n := range c.sources {
-		if c.nodes[n.ID()] != n {
-			delete(c.sources, source)
-		}
-	}
-	c.mu.Unlock()
-	c.refreshFleet()
-}
-
 // storedRun returns the run of the plan as it is stored. It contains everything that a daemon needs
 // to continue the run.
 func (p Plan) storedRun() store.Run {
@@ -362,4 +324,10 @@ func (p Plan) storedRun() store.Run {
 		r.Nodes = append(r.Nodes, n.node.ID())
 	}
 	return r
+}
+
+// unregister ends the work on some nodes, and lets the fleet follow the inventory for them again.
+func (c *Controller) unregister(nodes ...*node) {
+	c.env.active.unregister(nodes)
+	c.env.refreshFleet()
 }

@@ -226,7 +226,7 @@ func TestI9TheStateHoldsNoMachineConfigAndNoToken(t *testing.T) {
 				}
 				l := newLab(t, 1, nodeOf("a", 1))
 				c := l.open()
-				c.opts.Delivery = delivery
+				c.env.opts.Delivery = delivery
 				c.SetInventory(Inventory{Nodes: l.nodes, Configs: configs{config}})
 				request := l.request("a")
 				request.Until = UntilConfigured
@@ -317,10 +317,10 @@ func TestI8AResumedNodeIsLookedForWhereDHCPPutIt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := atWork(t, PowerCycled, stepNone)
-			c.opts.Leases = func() map[string][]netip.Addr {
+			c.env.opts.Leases = func() map[string][]netip.Addr {
 				return map[string][]netip.Addr{board1.MACs[0]: {netip.MustParseAddr(leased)}}
 			}
-			n := c.nodes["a/node-1"]
+			n := c.env.active.nodes["a/node-1"]
 			n.IP, n.resumed, n.record.Facts = "", true, board1
 			tt.change(n)
 			c.placeByLeases([]*node{n})

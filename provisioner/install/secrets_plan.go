@@ -74,14 +74,14 @@ type runningSecrets struct {
 }
 
 // readControlPlaneConfigs leaves out those that cannot be read, as readVersions does.
-func (c *Controller) readControlPlaneConfigs(ctx context.Context, controlPlanes []nodeAt) runningSecrets {
+func (pl *planner) readControlPlaneConfigs(ctx context.Context, controlPlanes []nodeAt) runningSecrets {
 	ctx, cancel := context.WithTimeout(ctx, versionsTimeout)
 	defer cancel()
 	configs := make([]machineconfig.Config, len(controlPlanes))
 	var rejecting atomic.Int64
 	var asking sync.WaitGroup
 	for i, cp := range controlPlanes {
-		admin := c.adminOf(cp.node)
+		admin := pl.env.adminOf(cp.node)
 		asking.Go(func() {
 			if active, _, err := admin.Configs(ctx, cp.host); err == nil {
 				configs[i], _ = machineconfig.Parse(active)
@@ -99,8 +99,8 @@ func (c *Controller) readControlPlaneConfigs(ctx context.Context, controlPlanes 
 
 // judgeSharedSecrets keeps a copy of another cluster's secrets from becoming a cluster. One that runs already gets a warning,
 // and only no control plane that could join the other's etcd.
-func (c *Controller) judgeSharedSecrets(plan *Plan, known *machines.Known, answers bool) {
-	current := c.current()
+func (pl *planner) judgeSharedSecrets(plan *Plan, known *machines.Known, answers bool) {
+	current := pl.env.current()
 	if len(current.of(plan.Cluster)) == len(current.Nodes) {
 		return
 	}

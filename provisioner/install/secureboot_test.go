@@ -21,10 +21,10 @@ import (
 )
 
 // signedAtWork is like atWork, with Secure Boot on node-1.
-func signedAtWork(t *testing.T, state State, at step) (*Controller, *node) {
+func signedAtWork(t *testing.T, state State, at step) (*Controller, *pipeline) {
 	t.Helper()
 	c := atWork(t, state, at)
-	n := c.nodes["a/node-1"]
+	n := pipelineOf(c, "a/node-1")
 	n.SecureBoot, n.UUID, n.MACs = true, board1.UUID, board1.MACs
 	return c, n
 }
@@ -73,27 +73,27 @@ func TestTheFirmwareOfASecureBootNodeIsGivenTheSignedImage(t *testing.T) {
 	c, n := signedAtWork(t, PowerCycled, stepNone)
 	source := netip.MustParseAddr("10.0.0.77")
 	byMAC := httpboot.Request{Facts: identity.Facts{MACs: board1.MACs}, Arch: "amd64", Platform: "efi", Firmware: true, Head: true, Source: source}
-	if a := c.Direct(t.Context(), byMAC); a.Kind != httpboot.Install || !a.SecureBoot || n.observed().stage != stageNone {
-		t.Errorf("a HEAD: %+v, stage %q", a, n.observed().stage)
+	if a := c.Direct(t.Context(), byMAC); a.Kind != httpboot.Install || !a.SecureBoot || n.trace.observed().stage != stageNone {
+		t.Errorf("a HEAD: %+v, stage %q", a, n.trace.observed().stage)
 	}
 	byMAC.Head = false
 	byUUID := byMAC
 	byUUID.Facts = identity.Facts{UUID: board1.UUID}
 	for _, r := range []httpboot.Request{byMAC, byUUID} {
-		if a := c.Direct(t.Context(), r); a.Kind != httpboot.Install || !a.SecureBoot || a.Node != "a/node-1" || n.observed().stage != stageUKI {
-			t.Errorf("%+v: %+v, stage %q", r.Facts, a, n.observed().stage)
+		if a := c.Direct(t.Context(), r); a.Kind != httpboot.Install || !a.SecureBoot || a.Node != "a/node-1" || n.trace.observed().stage != stageUKI {
+			t.Errorf("%+v: %+v, stage %q", r.Facts, a, n.trace.observed().stage)
 		}
 	}
 	c.ObserveHTTP(httpboot.Transfer{Source: source, Name: "s/v1.13.9/metal-amd64-secureboot-uki.efi", Method: "GET", Bytes: 5, Size: 5})
-	if stage := n.observed().stage; stage != stageImage {
+	if stage := n.trace.observed().stage; stage != stageImage {
 		t.Errorf("stage %q after the whole image", stage)
 	}
-	if cause, reason := n.stuck(); cause != CauseSignedNeverCameUp || !strings.Contains(hints[cause], "keys") {
+	if cause, reason := n.networkBoot.stuck(); cause != CauseSignedNeverCameUp || !strings.Contains(hints[cause], "keys") {
 		t.Errorf("stuck after it: %s, %s", cause, reason)
 	}
-	n.forgetRequests()
-	n.noteStage(stageDHCP, source)
-	if cause, reason := n.stuck(); cause != CauseSignedUnasked || !strings.Contains(hints[cause], "HTTP boot") {
+	n.trace.forgetRequests()
+	n.trace.noteStage(stageDHCP, source)
+	if cause, reason := n.networkBoot.stuck(); cause != CauseSignedUnasked || !strings.Contains(hints[cause], "HTTP boot") {
 		t.Errorf("stuck after DHCP: %s, %s", cause, reason)
 	}
 	// A node without Secure Boot does not get the image of a node that has it.
@@ -158,8 +158,8 @@ func TestHowABMCIsAskedToBootASignedImage(t *testing.T) {
 	}{
 		"by UUID":                  {nil, nil, []bmc.BootRequest{byUUID}, nil},
 		"by MAC":                   {func(n *node) { n.UUID = "" }, nil, []bmc.BootRequest{byMAC}, nil},
-		"no address of ours":       {func(n *node) { n.c.opts.BootURL = "" }, nil, []bmc.BootRequest{byDHCP}, nil},
-		"an address that is long":  {func(n *node) { n.c.opts.BootURL = "http://" + strings.Repeat("a", 120) }, nil, []bmc.BootRequest{byDHCP}, nil},
+		"no address of ours":       {func(n *node) { n.env.opts.BootURL = "" }, nil, []bmc.BootRequest{byDHCP}, nil},
+		"an address that is long":  {func(n *node) { n.env.opts.BootURL = "http://" + strings.Repeat("a", 120) }, nil, []bmc.BootRequest{byDHCP}, nil},
 		"refused":                  {nil, noHTTP, []bmc.BootRequest{byUUID, network}, nil},
 		"not kept":                 {nil, map[bmc.BootKind]error{bmc.BootHTTP: bmc.ErrOverrideNotKept}, []bmc.BootRequest{byUUID, network}, nil},
 		"both refused":             {nil, map[bmc.BootKind]error{bmc.BootHTTP: bmc.ErrOverrideRefused, bmc.BootPXE: bmc.ErrOverrideNotKept}, []bmc.BootRequest{byUUID, network}, bmc.ErrOverrideNotKept},
@@ -168,17 +168,17 @@ func TestHowABMCIsAskedToBootASignedImage(t *testing.T) {
 		"without Secure Boot":      {func(n *node) { n.SecureBoot = false; n.BMC.Boot = "uefi-http" }, noHTTP, []bmc.BootRequest{{Kind: bmc.BootHTTP, DHCPKnowsURI: true, HTTPBootURI: "http://10.0.0.1:8080/ipxe/snponly.efi"}}, bmc.ErrOverrideRefused},
 	} {
 		c, n := signedAtWork(t, Identified, stepNone)
-		c.opts.BootURL, n.BMC.Address = "http://10.0.0.1:8080", "10.9.0.1"
+		c.env.opts.BootURL, n.BMC.Address = "http://10.0.0.1:8080", "10.9.0.1"
 		if tc.change != nil {
-			tc.change(n)
+			tc.change(n.node)
 		}
 		client := &armedBy{refuses: tc.refuses}
-		c.opts.Dial = func(context.Context, inventory.Node) (BMC, error) { return client, nil }
-		if err := n.openBMC(t.Context()); err != nil {
+		c.env.opts.Dial = func(context.Context, inventory.Node) (BMC, error) { return client, nil }
+		if err := n.bmc.open(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		n.permit, _ = preflight.Check(&observation.Machine{Node: n.Node, BMC: n.session.Identity, At: time.Now()}, preflight.Install, preflight.Consent{InUse: true})
-		_, err := n.armBoot(t.Context())
+		n.powerCycle.permits.permit, _ = preflight.Check(&observation.Machine{Node: n.Node, BMC: n.bmc.current.Identity, At: time.Now()}, preflight.Install, preflight.Consent{InUse: true})
+		_, err := n.bmc.armBoot(t.Context(), n.powerCycle.permits.permit)
 		if !errors.Is(err, tc.err) {
 			t.Errorf("%s: error %v, want %v", name, err, tc.err)
 		}

@@ -17,10 +17,8 @@ func findSigners(worker *node, timeout time.Duration) signers {
 	if worker.config.ControlPlane() {
 		return signersUp
 	}
-	worker.c.mu.Lock()
-	defer worker.c.mu.Unlock()
 	found := signersAbsent
-	for _, n := range worker.c.nodes {
+	for _, n := range worker.env.active.list() {
 		r := n.snapshot()
 		switch state := State(r.State); {
 		case n.run != worker.run, !n.config.ControlPlane():

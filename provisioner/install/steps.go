@@ -61,17 +61,22 @@ func (s *runSteps) failure() error {
 }
 
 // openSteps forgets the steps of a cluster that is proven to be empty, before its etcd is bootstrapped (I8).
-func (n *node) openSteps() error {
-	return stateFailure(n.c.registry().Confirm(n.Cluster, func(c *record.Cluster) {
+func (eb *etcdBootstrap) openSteps() error {
+	n := eb.node
+
+	return stateFailure(n.env.registry().Confirm(n.Cluster, func(c *record.Cluster) {
 		c.Bootstrap, c.Bootstrapping = record.Bootstrap{Run: n.run.ID, Open: len(n.run.steps.all) > 0}, true
 	}))
 }
+
+// stepRunner carries out the bootstrap steps of runs.
+type stepRunner struct{ env *environment }
 
 // stepsError means that a bootstrap step has failed. The run ends, and the next one resumes at that step.
 type stepsError struct{ error }
 
 // carryOutSteps runs the due steps. It returns only errors that leave the run unfinished, such as those of the state.
-func (c *Controller) carryOutSteps(ctx context.Context, r *run, nodesEnded <-chan struct{}) error {
+func (sr *stepRunner) carryOutSteps(ctx context.Context, r *run, nodesEnded <-chan struct{}) error {
 	if len(r.steps.due) == 0 {
 		return nil
 	}
@@ -87,7 +92,7 @@ func (c *Controller) carryOutSteps(ctx context.Context, r *run, nodesEnded <-cha
 			return nil
 		}
 	}
-	err := c.runDueSteps(ctx, r)
+	err := sr.runDueSteps(ctx, r)
 	if _, failed := errors.AsType[stepsError](err); ctx.Err() != nil {
 		return nil //nolint:nilerr // the caller returns the cause, with the summary
 	} else if !failed {
@@ -99,30 +104,30 @@ func (c *Controller) carryOutSteps(ctx context.Context, r *run, nodesEnded <-cha
 	}
 	event := store.Event{State: string(Failed), Message: "the bootstrap steps have stopped", Cause: string(CauseBootstrap), Error: err.Error(), Hint: hint}
 	r.steps.stopped.Store(new(fmt.Errorf("%w; %s", err, hint)))
-	return c.announce(r, event)
+	return sr.env.announce(r, event)
 }
 
 // closeSteps stores that no step is left, after those that were have been removed from the inventory.
-func (c *Controller) closeSteps(r *run) error {
+func (sr *stepRunner) closeSteps(r *run) error {
 	if !r.steps.closes {
 		return nil
 	}
-	_, err := c.registry().Update(r.Cluster, func(c *record.Cluster) { c.Bootstrap.Open = false })
+	_, err := sr.env.registry().Update(r.Cluster, func(c *record.Cluster) { c.Bootstrap.Open = false })
 	return err
 }
 
 // stepsRight is the key of the claim that lets one controller run the steps of a cluster. No node can have this name.
 const stepsRight = "(bootstrap steps)"
 
-func (c *Controller) runDueSteps(ctx context.Context, r *run) error {
-	ctx, release, err := c.claimKeys(ctx, r.Cluster, r.ID, []string{r.Cluster + "/" + stepsRight})
+func (sr *stepRunner) runDueSteps(ctx context.Context, r *run) error {
+	ctx, release, err := sr.env.claimKeys(ctx, r.Cluster, r.ID, []string{r.Cluster + "/" + stepsRight})
 	if errors.Is(err, ErrBusy) {
 		return stepsError{fmt.Errorf("another controller is running the bootstrap steps: %w", err)}
 	} else if err != nil {
 		return err
 	}
 	defer release()
-	cluster, err := c.registry().Identify(r.Cluster)
+	cluster, err := sr.env.registry().Identify(r.Cluster)
 	if err != nil {
 		return err
 	}
@@ -136,11 +141,11 @@ func (c *Controller) runDueSteps(ctx context.Context, r *run) error {
 	if r.steps.problem != nil {
 		return stepsError{r.steps.problem}
 	}
-	target, err := c.awaitAPI(ctx, r)
+	target, err := sr.awaitAPI(ctx, r)
 	if err != nil {
 		return err
 	}
-	if cluster, err = c.registry().NoteEtcd(r.Cluster); err != nil {
+	if cluster, err = sr.env.registry().NoteEtcd(r.Cluster); err != nil {
 		return err
 	}
 	target.ID = cluster.ID
@@ -148,7 +153,7 @@ func (c *Controller) runDueSteps(ctx context.Context, r *run) error {
 	defer r.steps.working.Store(false)
 	defer func() { r.steps.worked.Store(new(time.Now())) }()
 	for _, s := range due {
-		if err := c.runStep(ctx, r, s, target); err != nil {
+		if err := sr.runStep(ctx, r, s, target); err != nil {
 			return err
 		}
 	}
@@ -156,23 +161,23 @@ func (c *Controller) runDueSteps(ctx context.Context, r *run) error {
 }
 
 // runStep stores the result of a step before the next one begins (I8).
-func (c *Controller) runStep(ctx context.Context, r *run, s *bootstrap.Step, target bootstrap.Target) error {
-	if err := c.authorizeStep(r, s); err != nil {
+func (sr *stepRunner) runStep(ctx context.Context, r *run, s *bootstrap.Step, target bootstrap.Target) error {
+	if err := sr.authorizeStep(r, s); err != nil {
 		return stepsError{fmt.Errorf("the bootstrap step %s was not run: %w", s.Name, err)}
 	}
-	if err := c.tellSteps(r, Pending, "bootstrap step "+s.Name+" "+s.String()); err != nil {
+	if err := sr.tellSteps(r, Pending, "bootstrap step "+s.Name+" "+s.String()); err != nil {
 		return err
 	}
 	var untold error
 	failure := s.Run(ctx, target, func(obstacle string) {
-		untold = errors.Join(untold, c.tellSteps(r, Pending, "bootstrap step "+s.Name+" is waiting: "+obstacle))
+		untold = errors.Join(untold, sr.tellSteps(r, Pending, "bootstrap step "+s.Name+" is waiting: "+obstacle))
 	}, func(warning string) {
-		untold = errors.Join(untold, c.tellSteps(r, Pending, "bootstrap step "+s.Name+": warning: "+warning))
+		untold = errors.Join(untold, sr.tellSteps(r, Pending, "bootstrap step "+s.Name+": warning: "+warning))
 	})
 	if failure != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	_, err := c.opts.Store.UpdateCluster(target.ID, func(c *record.Cluster) {
+	_, err := sr.env.opts.Store.UpdateCluster(target.ID, func(c *record.Cluster) {
 		steps := map[string]record.StepResult{}
 		maps.Copy(steps, c.Bootstrap.Steps)
 		steps[s.Name] = record.StepResult{Run: r.ID, Time: time.Now().UTC(), Done: failure == nil, Digest: s.Digest}
@@ -185,36 +190,36 @@ func (c *Controller) runStep(ctx context.Context, r *run, s *bootstrap.Step, tar
 	if failure != nil {
 		return stepsError{fmt.Errorf("the bootstrap step %s failed: %w", s.Name, failure)}
 	}
-	return c.tellSteps(r, Installed, "bootstrap step "+s.Name+" is done")
+	return sr.tellSteps(r, Installed, "bootstrap step "+s.Name+" is done")
 }
 
 // authorizeStep returns an error unless the approved plan names a step, and the newest inventory still has it (I18).
-func (c *Controller) authorizeStep(r *run, s *bootstrap.Step) error {
+func (sr *stepRunner) authorizeStep(r *run, s *bootstrap.Step) error {
 	if !slices.ContainsFunc(r.approval().Bootstrap, func(a approval.BootstrapStep) bool { return a.Name == s.Name && a.Digest == s.Digest }) {
 		return errors.New("it was added or changed after the plan was confirmed")
 	}
-	if nodes := c.current().of(r.Cluster); len(nodes) == 0 || !slices.ContainsFunc(nodes[0].Bootstrap, s.Is) {
+	if nodes := sr.env.current().of(r.Cluster); len(nodes) == 0 || !slices.ContainsFunc(nodes[0].Bootstrap, s.Is) {
 		return errors.New("it was changed in or removed from the inventory after planning")
 	}
 	return nil
 }
 
 // tellSteps reports progress. It is no change of a state, which webhooks and metrics would take for that of a node.
-func (c *Controller) tellSteps(r *run, state State, message string) error {
-	return c.announce(r, store.Event{State: string(state), Previous: string(state), Message: message})
+func (sr *stepRunner) tellSteps(r *run, state State, message string) error {
+	return sr.env.announce(r, store.Event{State: string(state), Previous: string(state), Message: message})
 }
 
 // awaitAPI waits until the cluster's endpoint leads to an API server that is ready. That needs neither CNI nor kube-proxy,
 // but a VIP is only elected after etcd and an API server run.
-func (c *Controller) awaitAPI(ctx context.Context, r *run) (bootstrap.Target, error) {
-	limit := c.budgets().ReadyTimeout
+func (sr *stepRunner) awaitAPI(ctx context.Context, r *run) (bootstrap.Target, error) {
+	limit := sr.env.budgets().ReadyTimeout
 	timed, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	target := bootstrap.Target{Name: r.Cluster, Retry: c.opts.PollInterval}
+	target := bootstrap.Target{Name: r.Cluster, Retry: sr.env.opts.PollInterval}
 	var reason error
 	var told time.Time
 	for {
-		err := c.reachAPI(timed, r.observer, &target)
+		err := sr.env.reachAPI(timed, r.observer, &target)
 		if err == nil {
 			return target, nil
 		}
@@ -222,12 +227,12 @@ func (c *Controller) awaitAPI(ctx context.Context, r *run) (bootstrap.Target, er
 			reason = err
 		}
 		if time.Since(told) >= repeatInterval && timed.Err() == nil {
-			if err := c.tellSteps(r, Pending, "the bootstrap steps are waiting for the Kubernetes API: "+reason.Error()); err != nil {
+			if err := sr.tellSteps(r, Pending, "the bootstrap steps are waiting for the Kubernetes API: "+reason.Error()); err != nil {
 				return target, err
 			}
 			told = time.Now()
 		}
-		if clock.Sleep(timed, c.opts.PollInterval) == nil {
+		if clock.Sleep(timed, sr.env.opts.PollInterval) == nil {
 			continue
 		}
 		if ctx.Err() != nil {
@@ -237,13 +242,13 @@ func (c *Controller) awaitAPI(ctx context.Context, r *run) (bootstrap.Target, er
 	}
 }
 
-func (c *Controller) reachAPI(ctx context.Context, observer *observation.Observer, target *bootstrap.Target) error {
+func (env *environment) reachAPI(ctx context.Context, observer *observation.Observer, target *bootstrap.Target) error {
 	if target.API == nil {
-		kubeconfig, err := c.kubeconfig(ctx, observer, target.Name)
+		kubeconfig, err := env.kubeconfig(ctx, observer, target.Name)
 		if err != nil {
 			return err
 		}
-		api, err := c.connectAPI(kubeconfig)
+		api, err := env.connectAPI(kubeconfig)
 		if err != nil {
 			return err
 		}
@@ -253,14 +258,14 @@ func (c *Controller) reachAPI(ctx context.Context, observer *observation.Observe
 }
 
 // kubeconfig asks the nodes that may be control planes for an administrator's kubeconfig. It is never stored (I9).
-func (c *Controller) kubeconfig(ctx context.Context, observer *observation.Observer, cluster string) ([]byte, error) {
+func (env *environment) kubeconfig(ctx context.Context, observer *observation.Observer, cluster string) ([]byte, error) {
 	failure := errors.New("the inventory has no control plane with a known address and a talosconfig or secretsBundle")
-	for _, n := range c.current().of(cluster) {
-		source, err := c.access(n)
-		if config, has, _ := c.configOf(n); err != nil || source == nil || has && !config.ControlPlane() {
+	for _, n := range env.current().of(cluster) {
+		source, err := env.access(n)
+		if config, has, _ := env.configOf(n); err != nil || source == nil || has && !config.ControlPlane() {
 			continue
 		}
-		for _, host := range c.hostsOf(ctx, observer, n) {
+		for _, host := range env.hostsOf(ctx, observer, n) {
 			kubeconfig, err := adaptAdmin(source).Kubeconfig(ctx, host)
 			if err == nil {
 				return kubeconfig, nil
@@ -272,8 +277,8 @@ func (c *Controller) kubeconfig(ctx context.Context, observer *observation.Obser
 }
 
 // hostsOf returns the addresses at which a node may run with its config, whether a run works on it or not.
-func (c *Controller) hostsOf(ctx context.Context, observer *observation.Observer, inventoried inventory.Node) []string {
-	if n := c.lookup(inventoried.ID()); n != nil {
+func (env *environment) hostsOf(ctx context.Context, observer *observation.Observer, inventoried inventory.Node) []string {
+	if n := env.active.lookup(inventoried.ID()); n != nil {
 		return n.hosts()
 	}
 	if inventoried.IP != "" {

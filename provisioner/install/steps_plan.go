@@ -74,16 +74,16 @@ func (p plannedSteps) approved() []approval.BootstrapStep {
 }
 
 // judgeSteps adds the bootstrap steps to a plan whose nodes are judged.
-func (c *Controller) judgeSteps(ctx context.Context, plan *Plan) error {
-	current := c.current()
+func (pl *planner) judgeSteps(ctx context.Context, plan *Plan) error {
+	current := pl.env.current()
 	nodes := current.of(plan.Cluster)
-	if len(nodes) == 0 || c.opts.Store == nil {
+	if len(nodes) == 0 || pl.env.opts.Store == nil {
 		return nil
 	}
 	p := &plan.steps
 	p.all = bootstrap.Of(current.Folder, nodes[0])
 	record := bootstrap.Record(plan.cluster.Bootstrap)
-	isDue, err := c.dueSteps(plan, record)
+	isDue, err := pl.dueSteps(plan, record)
 	if err != nil {
 		return err
 	}
@@ -115,11 +115,11 @@ const conflictsTimeout = time.Minute
 
 // judgeConflicts adds the fields that requested steps would take from other field managers (I16). A cluster that does not
 // answer is left to the run, which waits for it.
-func (c *Controller) judgeConflicts(ctx context.Context, plan *Plan, observer *observation.Observer) {
+func (pl *planner) judgeConflicts(ctx context.Context, plan *Plan, observer *observation.Observer) {
 	ctx, cancel := context.WithTimeout(ctx, conflictsTimeout)
 	defer cancel()
 	target := bootstrap.Target{Name: plan.Cluster}
-	reach := sync.OnceValue(func() error { return c.reachAPI(ctx, observer, &target) })
+	reach := sync.OnceValue(func() error { return pl.env.reachAPI(ctx, observer, &target) })
 	for i, entry := range plan.Bootstrap {
 		s := plan.steps.all[i]
 		if !plan.request.Bootstrap || entry.Action != StepRun || s.Manifests == "" {
@@ -159,9 +159,9 @@ func (p *plannedSteps) add(ctx context.Context, s *bootstrap.Step, entry PlanSte
 }
 
 // dueSteps returns the rule for which steps are part of the run.
-func (c *Controller) dueSteps(plan *Plan, record bootstrap.Record) (func(name string) bool, error) {
+func (pl *planner) dueSteps(plan *Plan, record bootstrap.Record) (func(name string) bool, error) {
 	request, p := plan.request, &plan.steps
-	unfinished, found, err := c.opts.Store.UnfinishedRun(plan.Cluster, c.opts.Site)
+	unfinished, found, err := pl.env.opts.Store.UnfinishedRun(plan.Cluster, pl.env.opts.Site)
 	if err != nil {
 		return nil, err
 	}

@@ -131,7 +131,7 @@ func (s *stepsSim) all() []string {
 func (s *stepsSim) command(ctx context.Context, r Request) (Plan, Summary, error) {
 	s.t.Helper()
 	s.restart()
-	s.c.connectAPI = func([]byte) (bootstrap.API, error) { return s, nil }
+	s.c.env.connectAPI = func([]byte) (bootstrap.API, error) { return s, nil }
 	if r.Cluster, r.AllAtOnce = "a", true; !r.Bootstrap && r.Selected == nil {
 		r.Selected = s.options.Inventory.Nodes
 	}

@@ -16,9 +16,9 @@ import (
 )
 
 // stuck says what was and was not heard of the node, and which cause this points to.
-func (n *node) stuck() (Cause, string) {
-	cause, reason := n.lastSeen()
-	switch r := n.silence.reading; {
+func (nb *networkBoot) stuck() (Cause, string) {
+	cause, reason := nb.lastSeen()
+	switch r := nb.silence.reading; {
 	case r.IsBeforeBoot():
 		reason = r.Describe() + "; " + reason
 	case r.IsOff():
@@ -26,18 +26,20 @@ func (n *node) stuck() (Cause, string) {
 	default:
 		reason = appendClause(reason, r.Describe())
 	}
-	return cause, reason + n.tftpClause()
+	return cause, reason + nb.tftpClause()
 }
 
 // lastSeen says how far the node came by its own requests.
-func (n *node) lastSeen() (Cause, string) {
-	seen := n.observed()
+func (nb *networkBoot) lastSeen() (Cause, string) {
+	n := nb.node
+
+	seen := n.trace.observed()
 	stage := seen.stage
 	gotNoAddress := stage == stageNone && seen.noAddress != ""
-	if n.lastObstacle != "" && !gotNoAddress { // without an address, the firmware goes on to the old installation
-		return CauseWrongMachine, fmt.Sprintf("at %s %s", n.host(), n.lastObstacle)
+	if nb.obstacle != "" && !gotNoAddress { // without an address, the firmware goes on to the old installation
+		return CauseWrongMachine, fmt.Sprintf("at %s %s", n.host(), nb.obstacle)
 	}
-	last, heard := n.findLastPacket()
+	last, heard := nb.findLastPacket()
 	switch {
 	case seen.refused != "" && stages[stage].rank < stages[stageScript].rank:
 		return CauseIdentity, "a machine that requested its install script was sent to its own disk: " + seen.refused
@@ -50,7 +52,7 @@ func (n *node) lastSeen() (Cause, string) {
 	case stage == stageNone && heard:
 		return CauseNoScript, last.String()
 	case stage == stageNone:
-		return stages[stage].stuck, n.notHeard()
+		return stages[stage].stuck, nb.notHeard()
 	case stages[stage].stuck == CauseImageNotFinished && seen.told.Bytes < seen.told.Total:
 		return CauseImageNotFinished, fmt.Sprintf("last progress: %s, and at least %d%% of %s was sent", stages[stage].message, 100*seen.told.Bytes/seen.told.Total, seen.told.File)
 	case heard && (stages[stage].stuck == CauseNoScript || last.Class == dhcp.ClassPlain):
@@ -61,30 +63,32 @@ func (n *node) lastSeen() (Cause, string) {
 
 // notHeard describes a node that has sent no request. What came from other machines shows whether to
 // look at this host or at the node.
-func (n *node) notHeard() string {
-	text := "no request was received from " + cmp.Or(strings.Join(n.knownMACs(), " or "), "it (its MAC is unknown)")
-	interfaces := n.c.dhcp.listensOn()
+func (nb *networkBoot) notHeard() string {
+	n := nb.node
+
+	text := "no request was received from " + cmp.Or(strings.Join(nb.knownMACs(), " or "), "it (its MAC is unknown)")
+	interfaces := n.env.dhcp.listensOn()
 	if interfaces == "" {
 		return text + " by TFTP or HTTP, and DHCP is left to another server"
 	}
 	text += " on " + interfaces
-	if n.silence.reading.IsBeforeBoot() {
+	if nb.silence.reading.IsBeforeBoot() {
 		return text
 	}
-	if other, heard := n.c.dhcp.findLatest(n.snapshot().LastPowerOn); heard {
+	if other, heard := n.env.dhcp.findLatest(n.snapshot().LastPowerOn); heard {
 		return text + "; requests from other MACs arrived, and " + other.String()
 	}
 	return text + "; no other machine sent a request either"
 }
 
 // findLastPacket returns the node's latest DHCP packet since it was powered on.
-func (n *node) findLastPacket() (dhcpPacket, bool) {
-	return n.c.dhcp.findLatestOf(n.knownMACs(), n.snapshot().LastPowerOn)
+func (nb *networkBoot) findLastPacket() (dhcpPacket, bool) {
+	return nb.node.env.dhcp.findLatestOf(nb.knownMACs(), nb.node.snapshot().LastPowerOn)
 }
 
 // knownMACs lists the MACs from the inventory and from the BMC.
-func (n *node) knownMACs() []string {
-	macs := slices.Concat(n.MACs, n.snapshot().Facts.MACs)
+func (nb *networkBoot) knownMACs() []string {
+	macs := slices.Concat(nb.node.MACs, nb.node.snapshot().Facts.MACs)
 	for i, mac := range macs {
 		macs[i] = identity.NormalizeMAC(mac)
 	}
@@ -102,19 +106,21 @@ const (
 )
 
 // bootHint says what to check for a node that is stuck.
-func (n *node) bootHint(cause Cause) string {
+func (nb *networkBoot) bootHint(cause Cause) string {
+	n := nb.node
+
 	hint := hints[cause]
-	_, othersHeard := n.c.dhcp.findLatest(n.snapshot().LastPowerOn)
-	last, heard := n.findLastPacket()
+	_, othersHeard := n.env.dhcp.findLatest(n.snapshot().LastPowerOn)
+	last, heard := nb.findLastPacket()
 	switch {
-	case cause == CauseNoDHCP && n.c.dhcp.listensOn() == "":
+	case cause == CauseNoDHCP && n.env.dhcp.listensOn() == "":
 		hint = otherServerHint
 	case cause == CauseNoDHCP && othersHeard:
 		hint = bootPortHint
-	case cause == CauseNoScript && n.observed().stage == stageBinary && last.Class != dhcp.ClassIPXE:
+	case cause == CauseNoScript && n.trace.observed().stage == stageBinary && last.Class != dhcp.ClassIPXE:
 		hint = ipxeHint
-	case cause == CauseNoScript && heard && n.observed().tftp == "":
-		hint = cmp.Or(last.advise(n.observed().stage), hint)
+	case cause == CauseNoScript && heard && n.trace.observed().tftp == "":
+		hint = cmp.Or(last.advise(n.trace.observed().stage), hint)
 	case cause == CauseKernelNeverCameUp && haltsIfInstalled(n.Node):
 		hint = "its kernel argument " + haltArgument + " makes Talos halt if its disk has an installation; otherwise " + hint
 	case cause == CauseKernelNeverCameUp && (!heard || last.Class != dhcp.ClassPlain):
@@ -123,11 +129,11 @@ func (n *node) bootHint(cause Cause) string {
 	if n.manual {
 		return hint
 	}
-	if r := n.silence.reading; r.IsBeforeBoot() && !heard {
+	if r := nb.silence.reading; r.IsBeforeBoot() && !heard {
 		if !isPlainPOST(r) {
 			return adviseOnFirmware(n, r)
 		}
-		hint = fmt.Sprintf("POST may take up to %s, which is %d times its bootTimeout", bmcreport.POSTTimeouts*n.silence.Timeout, bmcreport.POSTTimeouts)
+		hint = fmt.Sprintf("POST may take up to %s, which is %d times its bootTimeout", bmcreport.POSTTimeouts*nb.silence.Timeout, bmcreport.POSTTimeouts)
 	}
 	return fmt.Sprintf("%s; to see its screen, run %s", hint, advice.Console.Of(n.Cluster, n.Name).Inline())
 }

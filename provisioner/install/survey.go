@@ -13,24 +13,24 @@ import (
 )
 
 // bmcs opens the BMCs of the controller's nodes.
-func (c *Controller) bmcs() power.BMCs {
-	return power.BMCs{Fleet: c.fleet, Dial: func(ctx context.Context, n inventory.Node) (power.Client, error) { return c.opts.Dial(ctx, n) }}
+func (env *environment) bmcs() power.BMCs {
+	return power.BMCs{Fleet: env.fleet, Dial: func(ctx context.Context, n inventory.Node) (power.Client, error) { return env.opts.Dial(ctx, n) }}
 }
 
 // observer returns the observer for one plan or run.
-func (c *Controller) observer(known *machines.Known) *observation.Observer {
+func (env *environment) observer(known *machines.Known) *observation.Observer {
 	return &observation.Observer{
-		Fleet: c.fleet, Known: known, State: c.opts.Store, Identify: c.bmcs().Identify, Probe: c.opts.Prober.Probe, Leases: c.opts.Leases,
-		Nodes: c.listNodes,
+		Fleet: env.fleet, Known: known, State: env.opts.Store, Identify: env.bmcs().Identify, Probe: env.opts.Prober.Probe, Leases: env.opts.Leases,
+		Nodes: env.listNodes,
 		Admin: func(n inventory.Node) observation.Admin {
-			admin, _ := c.access(n) // goalOf reports the error
+			admin, _ := env.access(n) // goalOf reports the error
 			if admin == nil {
 				return nil
 			}
 			return adaptAdmin(admin)
 		},
 		Config: func(n inventory.Node) (machineconfig.Config, bool) {
-			config, has, err := c.configOf(n)
+			config, has, err := env.configOf(n)
 			return config, has && err == nil
 		},
 	}
@@ -38,15 +38,15 @@ func (c *Controller) observer(known *machines.Known) *observation.Observer {
 
 // observeSelected observes the nodes that a request works on, and returns them by their ids. A held node
 // is identified too. Otherwise a board that shares its serial would look unique (I1).
-func (c *Controller) observeSelected(ctx context.Context, known *machines.Known, request Request, unfinished string, checks bootChecks) (map[string]*observation.Machine, error) {
+func (pl *planner) observeSelected(ctx context.Context, known *machines.Known, request Request, unfinished string, checks bootChecks) (map[string]*observation.Machine, error) {
 	request.Looking.begin(len(request.Selected))
 	targets := make([]observation.Target, 0, len(request.Selected))
 	for _, n := range request.Selected {
-		if !n.Install || c.ofOtherSite(n) {
+		if !n.Install || pl.env.ofOtherSite(n) {
 			request.Looking.nodeDone()
 			continue
 		}
-		check := &bootCheck{bmcs: c.bmcs(), known: known, reinstall: request.Reinstall[n.ID()]}
+		check := &bootCheck{bmcs: pl.env.bmcs(), known: known, reinstall: request.Reinstall[n.ID()]}
 		checks[n.ID()] = check
 		identify := func(ctx context.Context, n inventory.Node) (bmc.Identity, error) {
 			defer request.Looking.asking(n)()
@@ -60,7 +60,7 @@ func (c *Controller) observeSelected(ctx context.Context, known *machines.Known,
 			Trusts: func(r store.Node) bool { return r.Run == unfinished && touched(r) }, Membership: identify != nil && !request.Reinstall[n.ID()],
 		})
 	}
-	observed, err := c.observer(known).Observe(ctx, targets...)
+	observed, err := pl.env.observer(known).Observe(ctx, targets...)
 	byID := make(map[string]*observation.Machine, len(observed))
 	for _, m := range observed {
 		byID[m.Node.ID()] = m
@@ -70,11 +70,11 @@ func (c *Controller) observeSelected(ctx context.Context, known *machines.Known,
 
 // unfinishedRun returns the id of the cluster's interrupted run, or "". Without a store there is
 // none.
-func (c *Controller) unfinishedRun(cluster string) (string, error) {
-	if c.opts.Store == nil {
+func (env *environment) unfinishedRun(cluster string) (string, error) {
+	if env.opts.Store == nil {
 		return "", nil
 	}
-	run, unfinished, err := c.opts.Store.UnfinishedRun(cluster, c.opts.Site)
+	run, unfinished, err := env.opts.Store.UnfinishedRun(cluster, env.opts.Site)
 	if err != nil || !unfinished {
 		return "", err
 	}

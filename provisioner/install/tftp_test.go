@@ -16,17 +16,17 @@ func TestTheFailureOfANodeNamesItsUnacknowledgedTFTP(t *testing.T) {
 	own, router := netip.MustParseAddrPort("10.0.0.57:2070"), netip.MustParseAddrPort("10.1.0.1:2070")
 	for _, client := range []netip.AddrPort{own, router} {
 		c := atWork(t, PowerCycled, stepNone)
-		n := c.nodes["a/node-1"]
+		n := pipelineOf(c, "a/node-1")
 		c.ObserveLease(dhcp.Lease{Class: dhcp.ClassPXE, MAC: board1.MACs[0], IP: own.Addr()})
 		c.ObserveTFTP(tftp.Transfer{Client: client, Started: time.Now(), Outcome: tftp.Failed, Diagnosis: diagnosis})
-		if cause, reason := n.stuck(); cause != CauseNoScript || !strings.Contains(reason, diagnosis) {
+		if cause, reason := n.networkBoot.stuck(); cause != CauseNoScript || !strings.Contains(reason, diagnosis) {
 			t.Errorf("from %s: the cause is %q: %s", client, cause, reason)
 		}
-		if event := n.followProblem(); (event.Message == diagnosis) != (client == own) {
+		if event := n.networkBoot.followProblem(); (event.Message == diagnosis) != (client == own) {
 			t.Errorf("from %s: the event is %+v", client, event)
 		}
 		c.ObserveTFTP(tftp.Transfer{Client: own, Outcome: tftp.Done})
-		if _, reason := n.stuck(); strings.Contains(reason, diagnosis) {
+		if _, reason := n.networkBoot.stuck(); strings.Contains(reason, diagnosis) {
 			t.Errorf("after a complete transfer: %s", reason)
 		}
 	}

@@ -42,67 +42,71 @@ func (n *node) bootTimeout() time.Duration {
 	if own, err := time.ParseDuration(n.BootTimeout); err == nil {
 		return own
 	}
-	return n.c.budgets().BootTimeout
+	return n.env.budgets().BootTimeout
 }
 
 // nextSilenceCheck returns when checkSilence is due. It forgets the silence of an earlier stage.
-func (n *node) nextSilenceCheck() time.Time {
-	r := n.snapshot()
-	if since := latest(r.LastPowerOn, r.ToldToWipe, r.StageSince); !since.Equal(n.silence.Began) {
-		n.silence = silence{Wait: bmcreport.Wait{Began: since, Timeout: n.bootTimeout()}, checked: since}
+func (nb *networkBoot) nextSilenceCheck() time.Time {
+	r := nb.node.snapshot()
+	if since := latest(r.LastPowerOn, r.ToldToWipe, r.StageSince); !since.Equal(nb.silence.Began) {
+		nb.silence = silence{Wait: bmcreport.Wait{Began: since, Timeout: nb.node.bootTimeout()}, checked: since}
 	}
-	return earliest(n.silence.checked.Add(silenceInterval), n.silence.Deadline())
+	return earliest(nb.silence.checked.Add(silenceInterval), nb.silence.Deadline())
 }
 
 // checkSilence says why a node seems to be stuck, and ends its attempt after the timeout.
-func (n *node) checkSilence(ctx context.Context) (transition, error) {
-	before := n.observed()
-	n.silence.checked = time.Now()
+func (nb *networkBoot) checkSilence(ctx context.Context) (transition, error) {
+	n := nb.node
+
+	before := n.trace.observed()
+	nb.silence.checked = time.Now()
 	if stages[before.stage].rank == 0 {
-		n.silence.reading = examineMachine(ctx, n, n.silence.Began)
-		n.silence.Note(n.silence.reading)
+		nb.silence.reading = nb.bmc.examineMachine(ctx, nb.silence.Began)
+		nb.silence.Note(nb.silence.reading)
 	}
 	// The node is asked once more. It may have come up while no controller was there (I8).
-	if next, err := n.probe(ctx); err != nil || next.State != "" {
+	if next, err := nb.probe(ctx); err != nil || next.State != "" {
 		return next, err
 	}
-	if err := ctx.Err(); err != nil || n.observed().wipe != before.wipe {
+	if err := ctx.Err(); err != nil || n.trace.observed().wipe != before.wipe {
 		return transition{}, err
 	}
-	if next := n.followBoot(); next.State != "" {
+	if next := nb.followBoot(); next.State != "" {
 		return next, nil
 	}
-	if n.silence.IsOver() {
-		return n.bootFailed()
+	if nb.silence.IsOver() {
+		return nb.bootFailed()
 	}
-	cause, reason := n.stuck()
-	if downloads := time.Since(before.told.at) < silenceInterval/2; downloads || reason == n.silence.told {
+	cause, reason := nb.stuck()
+	if downloads := time.Since(before.told.at) < silenceInterval/2; downloads || reason == nb.silence.told {
 		return transition{}, nil
 	}
-	n.silence.told = reason
-	return transition{}, n.tell(fmt.Sprintf("after %s, %s; %s", n.silentFor(), reason, n.bootHint(cause)))
+	nb.silence.told = reason
+	return transition{}, n.tell(fmt.Sprintf("after %s, %s; %s", nb.silentFor(), reason, nb.bootHint(cause)))
 }
 
-func (n *node) silentFor() time.Duration {
-	return n.silence.checked.Sub(n.silence.Began).Round(time.Second)
+func (nb *networkBoot) silentFor() time.Duration {
+	return nb.silence.checked.Sub(nb.silence.Began).Round(time.Second)
 }
 
 // bootFailed decides what happens after the boot timeout. The node gets another attempt if its
 // budget allows it (I7). Otherwise it fails with the last thing that was seen.
-func (n *node) bootFailed() (transition, error) {
-	if n.observed().handedOut {
-		return n.mayHaveFetched(), nil
+func (nb *networkBoot) bootFailed() (transition, error) {
+	n := nb.node
+
+	if n.trace.observed().handedOut {
+		return nb.mayHaveFetched(), nil
 	}
-	cause, reason := n.stuck()
-	attempts, budget := n.snapshot().Attempts, n.c.budgets().Attempts
+	cause, reason := nb.stuck()
+	attempts, budget := n.snapshot().Attempts, n.env.budgets().Attempts
 	if attempts < budget && !n.mayRunUnseen() {
 		return transition{State: Pending, Message: fmt.Sprintf("attempt %d of %d: %s; retrying", attempts, budget, reason)}, nil
 	}
 	if !n.snapshot().ToldToWipe.IsZero() {
 		reason = "it was told to wipe its disk, and nothing was installed on it since; " + reason
 	}
-	f := failed(cause, "%s, in %d attempts of %s", reason, attempts, n.silence.Timeout)
-	f.Hint = n.bootHint(cause) + "; if the machine is just slow, raise its bootTimeout in the inventory"
-	f.inFirmware = n.silence.reading.IsBeforeBoot()
+	f := failed(cause, "%s, in %d attempts of %s", reason, attempts, nb.silence.Timeout)
+	f.Hint = nb.bootHint(cause) + "; if the machine is just slow, raise its bootTimeout in the inventory"
+	f.inFirmware = nb.silence.reading.IsBeforeBoot()
 	return transition{}, f
 }

@@ -148,7 +148,9 @@ func (t *trial) allows(n *node) bool {
 }
 
 // awaitTrial waits until the node is the one that is tried, or another has passed the trial.
-func (n *node) awaitTrial(ctx context.Context) error {
+func (idn *identification) awaitTrial(ctx context.Context) error {
+	n := idn.node
+
 	var told *node
 	for {
 		first, changed, passed, err := n.run.trial.turnOf(n)
@@ -176,6 +178,6 @@ func (n *node) awaitTrial(ctx context.Context) error {
 // run its installation where this host cannot reach it, and another attempt would disturb it again.
 func (n *node) mayRunUnseen() bool {
 	record := n.snapshot()
-	loaded := stages[n.observed().stage].rank >= stages[stageInitramfs].rank || bootKind(n.Node) == bmc.BootMedia && State(record.State).InFlight()
+	loaded := stages[n.trace.observed().stage].rank >= stages[stageInitramfs].rank || bootKind(n.Node) == bmc.BootMedia && State(record.State).InFlight()
 	return record.MayBeInUse && !n.reinstall && loaded
 }

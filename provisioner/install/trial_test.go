@@ -116,8 +116,8 @@ func TestI14AControlPlaneWhosePowerOffFailsCountsAsTried(t *testing.T) {
 		l.trial = true
 		defer l.close()
 		c := l.open()
-		dial := c.opts.Dial
-		c.opts.Dial = func(ctx context.Context, n inventory.Node) (BMC, error) {
+		dial := c.env.opts.Dial
+		c.env.opts.Dial = func(ctx context.Context, n inventory.Node) (BMC, error) {
 			client, err := dial(ctx, n)
 			return unsureBMC{client}, err
 		}

@@ -8,14 +8,25 @@ import (
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
+// turns are the node's shares of what only a few nodes may do at a time.
+type turns struct {
+	node *node
+	bmc  *bmcSession
+	gate *powerGate
+
+	hasCycleSlot, hasEtcdTurn bool
+}
+
 // awaitTurn waits for everything that can delay a power cycle, the power window last (I10). The node
 // has no BMC session and no boot override meanwhile. So one session identifies, arms and powers it.
-func (n *node) awaitTurn(ctx context.Context) error {
-	n.closeBMC(ctx)
+func (idn *identification) awaitTurn(ctx context.Context) error {
+	n := idn.node
+
+	idn.bmc.close(ctx)
 	// The guards are repeated, so that a node that is held meanwhile does not go on waiting.
 	for _, next := range []func(context.Context) error{
-		n.mayPower, n.awaitTrial, n.pullInstaller, n.awaitPlace, n.awaitEtcdTurn, n.awaitInterval, n.passGuards,
-		n.takeCycleSlot, n.mayPower, n.awaitWindow, n.mayPower,
+		n.mayPower, idn.awaitTrial, idn.pullInstaller, idn.guards.awaitPlace, idn.awaitEtcdTurn, idn.awaitInterval, idn.passGuards,
+		idn.turns.takeCycleSlot, n.mayPower, idn.turns.awaitWindow, n.mayPower,
 	} {
 		if err := next(ctx); err != nil {
 			return err
@@ -24,13 +35,15 @@ func (n *node) awaitTurn(ctx context.Context) error {
 	return nil
 }
 
-func (n *node) awaitWindow(ctx context.Context) error {
-	return n.c.powerCycles.Wait(ctx, n.powerGroups()...)
+func (tn *turns) awaitWindow(ctx context.Context) error {
+	return tn.gate.powerCycles.Wait(ctx, tn.node.powerGroups()...)
 }
 
 // awaitInterval waits until the node may be power cycled again (I7).
-func (n *node) awaitInterval(ctx context.Context) error {
-	record, budgets := n.snapshot(), n.c.budgets()
+func (idn *identification) awaitInterval(ctx context.Context) error {
+	n := idn.node
+
+	record, budgets := n.snapshot(), n.env.budgets()
 	if record.Attempts >= budgets.Attempts {
 		return failed(CauseBudget, "it was power cycled %d times in this run, which is its budget", record.Attempts)
 	}
@@ -45,23 +58,23 @@ func (n *node) awaitInterval(ctx context.Context) error {
 }
 
 // takeCycleSlot waits until few enough nodes are in their power cycle.
-func (n *node) takeCycleSlot(ctx context.Context) error {
-	if !n.c.powerCycles.Free(n.powerGroups()...) {
-		if err := n.tell("waiting for its turn in the power window"); err != nil {
+func (tn *turns) takeCycleSlot(ctx context.Context) error {
+	if !tn.gate.powerCycles.Free(tn.node.powerGroups()...) {
+		if err := tn.node.tell("waiting for its turn in the power window"); err != nil {
 			return err
 		}
 	}
-	if err := n.c.cycleSlots.Acquire(ctx, 1); err != nil {
+	if err := tn.gate.cycleSlots.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	n.hasCycleSlot = true
+	tn.hasCycleSlot = true
 	return nil
 }
 
 // freeCycleSlot lets another node begin its power cycle.
-func (n *node) freeCycleSlot() {
-	if n.hasCycleSlot {
-		n.hasCycleSlot = false
-		n.c.cycleSlots.Release(1)
+func (tn *turns) freeCycleSlot() {
+	if tn.hasCycleSlot {
+		tn.hasCycleSlot = false
+		tn.gate.cycleSlots.Release(1)
 	}
 }

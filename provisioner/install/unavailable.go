@@ -69,11 +69,13 @@ func (a *away) has(matches func(*node) bool) bool {
 func (n *node) countsAsAway() bool { return !n.controlPlane || !n.run.AcceptDataLoss }
 
 // awaitPlace waits until fewer working nodes are away than maxUnavailable allows.
-func (n *node) awaitPlace(ctx context.Context) error {
-	if !n.awaitsGuards() || !n.countsAsAway() {
+func (sg *serviceGuards) awaitPlace(ctx context.Context) error {
+	n := sg.node
+
+	if !sg.awaitsGuards() || !n.countsAsAway() {
 		return nil
 	}
-	if placed, err := n.tryPlace(ctx); placed || err != nil {
+	if placed, err := sg.tryPlace(ctx); placed || err != nil {
 		return err
 	}
 	if err := n.tell("waiting until another node is back, because of maxUnavailable"); err != nil {
@@ -86,20 +88,22 @@ func (n *node) awaitPlace(ctx context.Context) error {
 		return ctx.Err()
 	}
 	for {
-		if placed, err := n.tryPlace(ctx); placed || err != nil {
+		if placed, err := sg.tryPlace(ctx); placed || err != nil {
 			return err
 		}
-		if err := clock.Sleep(ctx, n.c.opts.PollInterval); err != nil {
+		if err := clock.Sleep(ctx, n.env.opts.PollInterval); err != nil {
 			return err
 		}
 	}
 }
 
-func (n *node) tryPlace(ctx context.Context) (placed bool, err error) {
+func (sg *serviceGuards) tryPlace(ctx context.Context) (placed bool, err error) {
+	n := sg.node
+
 	if err := n.mayPower(ctx); err != nil {
 		return false, err
 	}
-	g, err := n.c.guardsOf(ctx, n.run.Run)
+	g, err := n.env.guardsOf(ctx, n.run.Run)
 	if err != nil {
 		return false, err
 	}

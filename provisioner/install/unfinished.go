@@ -13,11 +13,11 @@ import (
 // goalWithin returns the goal to ask of a node, and notes what its file lacks. A new node that lacks a value stops
 // in maintenance. An installed one is never new, whatever an edit has taken from it (I11, I20), and no
 // machine is wiped that could not be installed afterwards (I12).
-func (c *Controller) goalWithin(p *PlanNode, m *observation.Machine, goal Goal) (Goal, *Failure) {
+func (pl *planner) goalWithin(p *PlanNode, m *observation.Machine, goal Goal) (Goal, *Failure) {
 	if goal == UntilMaintenance {
 		return goal, nil
 	}
-	config, _, _ := c.configOf(p.node) // goalOf reports the error
+	config, _, _ := pl.env.configOf(p.node) // goalOf reports the error
 	lacking := machineconfig.Lacking(p.node, config)
 	installed := m.System == observation.Configured || m.System != observation.Maintenance && p.installedBy != ""
 	switch {

@@ -42,13 +42,13 @@ func TestI14ANodeWithoutARoleAllowsABootstrapOnlyIfItIsNew(t *testing.T) {
 				answers: map[string]talos.Observation{host: tt.answer},
 			}
 			c, first, _ := inLife(t, s, Installed, stepNone)
-			c.inventory.Configs = byRole{configs{first.config}}
-			c.inventory.Nodes = append(c.inventory.Nodes, inventory.Node{
+			c.env.inventory.Configs = byRole{configs{first.config}}
+			c.env.inventory.Nodes = append(c.env.inventory.Nodes, inventory.Node{
 				Name: "node-3", Cluster: "a", Install: true, IP: tt.ip, Serial: board.Serial, UUID: board.UUID, SecretsBundle: "secrets.yaml",
 			})
-			c.fleet.Replace(c.inventory.Nodes)
-			if err := first.bootstrap(t.Context()); err != nil || len(s.bootstraps) != tt.bootstraps {
-				t.Errorf("bootstraps %v, %v; it waits because %q", s.bootstraps, err, first.bootstrapWaits)
+			c.env.fleet.Replace(c.env.inventory.Nodes)
+			if err := first.join.etcd.bootstrap(t.Context()); err != nil || len(s.bootstraps) != tt.bootstraps {
+				t.Errorf("bootstraps %v, %v; it waits because %q", s.bootstraps, err, first.join.etcd.obstacle)
 			}
 		})
 	}

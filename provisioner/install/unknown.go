@@ -13,22 +13,22 @@ import (
 // script and what the firmware reported about the machine.
 func (c *Controller) ObserveScript(r httpboot.Request, a httpboot.Answer) {
 	switch {
-	case c.opts.Store == nil:
+	case c.env.opts.Store == nil:
 	case a.Node == "":
-		c.noteUnknown(r, a)
+		c.director.noteUnknown(r, a)
 	case a.Kind != httpboot.Wait: // after Wait the machine only asks again
-		c.noteBoot(r, a, time.Now())
+		c.director.noteBoot(r, a, time.Now())
 	}
 }
 
-func (c *Controller) noteUnknown(r httpboot.Request, a httpboot.Answer) {
-	err := c.opts.Store.RecordUnknown(store.Unknown{
+func (d *director) noteUnknown(r httpboot.Request, a httpboot.Answer) {
+	err := d.env.opts.Store.RecordUnknown(store.Unknown{
 		Seen: time.Now().UTC(), Source: r.Source.String(), Facts: r.Facts,
 		Arch: r.Arch, Platform: r.Platform, Manufacturer: r.Manufacturer, Product: r.Product, Asset: r.Asset, NICs: r.NICs,
 		Reason: a.Reason,
 	})
 	if err != nil {
-		c.opts.Log.Warn("an unknown machine could not be stored", "source", r.Source, "error", err)
+		d.env.opts.Log.Warn("an unknown machine could not be stored", "source", r.Source, "error", err)
 	}
 }
 
@@ -43,24 +43,24 @@ type notedBoot struct {
 }
 
 // noteBoot stores the boot of a node, unless the same script was stored a moment ago.
-func (c *Controller) noteBoot(r httpboot.Request, a httpboot.Answer, now time.Time) {
-	c.mu.Lock()
-	last := c.boots[a.Node]
+func (d *director) noteBoot(r httpboot.Request, a httpboot.Answer, now time.Time) {
+	d.mu.Lock()
+	last := d.boots[a.Node]
 	fresh := last.script != a.Script || now.Sub(last.at) >= bootInterval
 	if fresh {
-		c.boots[a.Node] = notedBoot{a.Script, now}
+		d.boots[a.Node] = notedBoot{a.Script, now}
 	}
-	c.mu.Unlock()
+	d.mu.Unlock()
 	if !fresh {
 		return
 	}
 	cluster, name, _ := strings.Cut(a.Node, "/")
-	err := c.opts.Store.RecordBoot(store.Boot{
+	err := d.env.opts.Store.RecordBoot(store.Boot{
 		Cluster: cluster, Node: name, Time: now.UTC(), Source: r.Source.String(), Facts: r.Facts,
 		Arch: r.Arch, Platform: r.Platform, Manufacturer: r.Manufacturer, Product: r.Product, NICs: r.NICs,
 		Kind: a.Kind.String(), Reason: a.Reason, Script: a.Script,
 	})
 	if err != nil {
-		c.opts.Log.Warn("the boot of a node could not be stored", "node", a.Node, "error", err)
+		d.env.opts.Log.Warn("the boot of a node could not be stored", "node", a.Node, "error", err)
 	}
 }

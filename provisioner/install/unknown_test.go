@@ -20,7 +20,7 @@ func TestABootOfANodeIsNotedWithWhatItsFirmwareSaid(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = state.Close() })
-	c.opts.Store = state
+	c.env.opts.Store = state
 	r := ask(board1)
 	r.Manufacturer, r.NICs = "Supermicro", board1.MACs
 	install := httpboot.Answer{Kind: httpboot.Install, Node: "a/node-1", Reason: "it is armed", Script: "#!ipxe\nkernel\n"}
@@ -57,7 +57,7 @@ func TestABootCircleDoesNotWearTheStoreOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = state.Close() })
-	c.opts.Store = state
+	c.env.opts.Store = state
 	local := httpboot.Answer{Kind: httpboot.LocalBoot, Node: "a/node-3", Script: "#!ipxe\nexit\n"}
 	other := local
 	other.Script += "# another\n"
@@ -73,7 +73,7 @@ func TestABootCircleDoesNotWearTheStoreOut(t *testing.T) {
 		{bootInterval + time.Second, local, bootInterval},
 		{bootInterval + 2*time.Second, other, bootInterval + 2*time.Second}, // another script is always stored
 	} {
-		c.noteBoot(ask(board3), boot.answer, begin.Add(boot.after))
+		c.director.noteBoot(ask(board3), boot.answer, begin.Add(boot.after))
 		got, _, err := state.Boot("a", "node-3")
 		if err != nil || !got.Time.Equal(begin.Add(boot.noted)) {
 			t.Errorf("after %s: noted at %s, error %v; want %s", boot.after, got.Time.Sub(begin), err, boot.noted)

@@ -32,18 +32,18 @@ func (p PlanNode) getsConfig() bool {
 
 // judgeJoining holds each node whose machine config has versions that do not fit its Talos or its cluster, secrets that
 // the cluster rejects, or the address of a running node (I12).
-func (c *Controller) judgeJoining(ctx context.Context, plan *Plan, known *machines.Known) {
+func (pl *planner) judgeJoining(ctx context.Context, plan *Plan, known *machines.Known) {
 	if !slices.ContainsFunc(plan.Nodes, PlanNode.getsConfig) {
 		return
 	}
-	c.holdAddressTakers(ctx, plan)
-	staying := c.stayingControlPlanes(*plan, known)
+	pl.holdAddressTakers(ctx, plan)
+	staying := pl.stayingControlPlanes(*plan, known)
 	var running runningSecrets
 	var reading sync.WaitGroup // so that a silent control plane costs one timeout
-	reading.Go(func() { running = c.readControlPlaneConfigs(ctx, staying) })
-	cluster, silent := c.readVersions(ctx, *plan, staying)
+	reading.Go(func() { running = pl.readControlPlaneConfigs(ctx, staying) })
+	cluster, silent := pl.readVersions(ctx, *plan, staying)
 	reading.Wait()
-	mayReplace := plan.request.AcceptDataLoss || !c.current().isInstalled(plan.Cluster, known)
+	mayReplace := plan.request.AcceptDataLoss || !pl.env.current().isInstalled(plan.Cluster, known)
 	if mayReplace && slices.ContainsFunc(plan.Nodes, PlanNode.installsControlPlane) {
 		running.rejected = false // those machines run a cluster that this one replaces
 	}
@@ -59,7 +59,7 @@ func (c *Controller) judgeJoining(ctx context.Context, plan *Plan, known *machin
 		}
 		plan.Nodes[i] = p.withSecrets(running)
 	}
-	c.judgeSharedSecrets(plan, known, len(running.configs) > 0)
+	pl.judgeSharedSecrets(plan, known, len(running.configs) > 0)
 }
 
 // withVersions only warns of the skew that the next upgrade ends. A commit may add a node and raise kubernetesVersion, and that
@@ -91,14 +91,14 @@ func versionsHint(fault versions.Fault, cluster versions.Cluster) string {
 
 // readVersions asks the control planes that the run leaves alone. Silence is no reason to hold a node, because the preflight
 // guards what would be wiped.
-func (c *Controller) readVersions(ctx context.Context, plan Plan, staying []nodeAt) (cluster versions.Cluster, silent []string) {
+func (pl *planner) readVersions(ctx context.Context, plan Plan, staying []nodeAt) (cluster versions.Cluster, silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, versionsTimeout)
 	defer cancel()
 	needsEtcd := slices.ContainsFunc(plan.Nodes, func(p PlanNode) bool { return p.getsConfig() && p.config.ControlPlane() })
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, cp := range staying {
-		admin := c.adminOf(cp.node)
+		admin := pl.env.adminOf(cp.node)
 		asking.Go(func() {
 			specs, err := admin.Components(ctx, cp.host)
 			var etcd talos.MemberStatus
@@ -152,13 +152,13 @@ type nodeAt struct {
 }
 
 // stayingControlPlanes returns those of the plan that run a config and keep it, and those that the plan has not observed.
-func (c *Controller) stayingControlPlanes(plan Plan, known *machines.Known) (staying []nodeAt) {
+func (pl *planner) stayingControlPlanes(plan Plan, known *machines.Known) (staying []nodeAt) {
 	planned := map[string]PlanNode{}
 	for _, p := range plan.Nodes {
 		planned[p.Node] = p
 	}
-	observer := c.observer(known)
-	for _, n := range c.current().of(plan.Cluster) {
+	observer := pl.env.observer(known)
+	for _, n := range pl.env.current().of(plan.Cluster) {
 		switch p := planned[n.Name]; {
 		case p.correction != nil:
 		case p.configured != nil:

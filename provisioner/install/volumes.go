@@ -16,22 +16,30 @@ import (
 // wipeArg empties only the disk with Talos. System volumes on other disks are wiped afterwards in
 // maintenance, one by one, so that the user's volumes beside them stay.
 
+// diskPreparation wipes what the plan names on a machine in maintenance mode.
+type diskPreparation struct {
+	node    *node
+	permits *permits
+}
+
 // canSweep reports whether a run can wipe old system volumes of a node in maintenance.
-func (c *Controller) canSweep(n inventory.Node, goal Goal) bool {
-	return c.maintenance.volumes != nil && talos.WipesInMaintenance(n.TalosVersion) && !c.fetchesConfig(n, goal)
+func (env *environment) canSweep(n inventory.Node, goal Goal) bool {
+	return env.maintenance.volumes != nil && talos.WipesInMaintenance(n.TalosVersion) && !env.fetchesConfig(n, goal)
 }
 
 // prepareDisks makes sure that an installation finds no old system volume, and destroys nothing that
 // was not accepted. It returns a clause about what the installer will replace, or "".
-func (n *node) prepareDisks(ctx context.Context) (replaces string, err error) {
+func (dp *diskPreparation) prepareDisks(ctx context.Context) (replaces string, err error) {
+	n := dp.node
+
 	named := n.reinstall || n.snapshot().Reinstall
 	if !named && !n.goal.Installs() {
 		return "", nil
 	}
-	if len(n.volumes) == 0 && (n.volumes != nil || n.c.maintenance.volumes == nil) {
-		return "", n.authorize(preflight.Configure, nil, verdict{})
+	if len(n.volumes) == 0 && (n.volumes != nil || n.env.maintenance.volumes == nil) {
+		return "", dp.permits.authorize(preflight.Configure, nil, verdict{})
 	}
-	m, err := n.checkVolumes(ctx)
+	m, err := dp.checkVolumes(ctx)
 	switch {
 	case err != nil:
 		return "", err
@@ -40,10 +48,10 @@ func (n *node) prepareDisks(ctx context.Context) (replaces string, err error) {
 		f.Hint = "pass it to --reinstall again"
 		return "", f
 	case m.Volumes == nil && len(n.volumes) == 0:
-		return "", n.authorize(preflight.Configure, nil, verdict{})
+		return "", dp.permits.authorize(preflight.Configure, nil, verdict{})
 	}
 	if n.goal.Installs() {
-		if _, err := n.decide(ctx, m, preflight.Configure); err != nil {
+		if _, err := dp.permits.decide(ctx, m, preflight.Configure); err != nil {
 			return "", err
 		}
 		if losses := replaced(m); len(losses) > 0 {
@@ -52,7 +60,7 @@ func (n *node) prepareDisks(ctx context.Context) (replaces string, err error) {
 	} else {
 		m.SystemDisk = "" // no installer overwrites the install disk, so its old system volumes are swept too
 	}
-	return replaces, n.sweep(ctx, m)
+	return replaces, dp.sweep(ctx, m)
 }
 
 // replaced returns the disks with content that the installation of a machine in maintenance overwrites.
@@ -62,33 +70,35 @@ func replaced(m *observation.Machine) []preflight.Loss {
 
 // checkVolumes observes a machine in maintenance until it has listed its volumes. A probe that runs out of time
 // leaves them unknown, which is not empty (I14).
-func (n *node) checkVolumes(ctx context.Context) (*observation.Machine, error) {
+func (dp *diskPreparation) checkVolumes(ctx context.Context) (*observation.Machine, error) {
 	const looks = 5
 	for look := 1; ; look++ {
-		m, err := n.check(ctx, preflight.Sweep)
+		m, err := dp.permits.check(ctx, preflight.Sweep)
 		if err != nil || m.Volumes != nil || look == looks {
 			return m, err
 		}
-		if err := clock.Sleep(ctx, n.c.opts.PollInterval); err != nil {
+		if err := clock.Sleep(ctx, dp.node.env.opts.PollInterval); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // sweep wipes the old system volumes of a machine in maintenance, if it has any.
-func (n *node) sweep(ctx context.Context, m *observation.Machine) error {
+func (dp *diskPreparation) sweep(ctx context.Context, m *observation.Machine) error {
+	n := dp.node
+
 	losses := preflight.Losses(m, preflight.Sweep)
 	if len(losses) == 0 {
 		return nil
 	}
-	permit, err := n.decide(ctx, m, preflight.Sweep)
+	permit, err := dp.permits.decide(ctx, m, preflight.Sweep)
 	if err != nil {
 		return err
 	}
 	if err := n.tell("wiping its old system volumes: " + strings.Join(describeLosses(losses), "; ")); err != nil {
 		return err
 	}
-	if err := permit.WipeLeftovers(ctx, n.c.maintenance.volumes, n.checkMachine); err != nil {
+	if err := permit.WipeLeftovers(ctx, n.env.maintenance.volumes, n.checkMachine); err != nil {
 		return &Failure{Cause: CauseVolumes, Err: fmt.Errorf("wipe its old system volumes: %w", err), Hint: "check the server console, and pass it to --reinstall again"}
 	}
 	return nil
@@ -112,12 +122,12 @@ func systemVolumes(volumes []talos.Volume) (uuids []string) {
 }
 
 // keptVolumes says which system volumes of the wiped installation a new one still has.
-func (n *node) keptVolumes(ctx context.Context, host string) (kept []string, err error) {
-	former := n.snapshot().FormerVolumes
+func (db *diskBoot) keptVolumes(ctx context.Context, host string) (kept []string, err error) {
+	former := db.node.snapshot().FormerVolumes
 	if len(former) == 0 {
 		return nil, nil
 	}
-	volumes, err := n.admin.Volumes(ctx, host)
+	volumes, err := db.node.admin.Volumes(ctx, host)
 	for _, v := range volumes {
 		if slices.Contains(former, v.UUID) {
 			kept = append(kept, fmt.Sprintf("%s on %s is the volume of the old installation", v.Name, v.Disk))

@@ -33,9 +33,9 @@ func TestI14AReinstallationDoesNotTakeUnreadVolumesForEmptyDisks(t *testing.T) {
 	for slow, want := range map[int]Cause{2: "", 1000: CauseVolumes} {
 		s := &slowLister{site: &site{answers: map[string]talos.Observation{"10.0.0.1": {State: talos.Maintenance, Facts: board1}}}, slow: slow}
 		c, n, _ := inLife(t, s.site, Maintenance, stepNone)
-		c.opts.Prober, n.run.observer.Probe, n.reinstall = s, s.Probe, true
-		c.maintenance = adaptProber(s)
-		if _, err := n.prepareDisks(t.Context()); causeOf(err) != want || want == "" && (err != nil || s.probes <= slow) {
+		c.env.opts.Prober, n.run.observer.Probe, n.reinstall = s, s.Probe, true
+		c.env.maintenance = adaptProber(s)
+		if _, err := n.configuration.disks.prepareDisks(t.Context()); causeOf(err) != want || want == "" && (err != nil || s.probes <= slow) {
 			t.Errorf("%d slow probes: %v after %d probes, want the cause %q", slow, err, s.probes, want)
 		}
 	}

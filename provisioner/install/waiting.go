@@ -15,6 +15,8 @@ const repeatInterval = time.Minute
 
 // waiting is what the run has told about a node that has its config and is not Ready.
 type waiting struct {
+	node *node
+
 	crashes  []talos.Crash // at its last answer
 	failures []talos.Failure
 	stall    machinestatus.Stall
@@ -28,10 +30,9 @@ type waiting struct {
 	told       map[string]time.Time
 }
 
-// tellWaiting stores an event if the node waits for something else than before. A stall and crashes come first,
+// tell stores an event if the node waits for something else than before. A stall and crashes come first,
 // because they explain the rest.
-func (n *node) tellWaiting(obstacle string) error {
-	w := &n.waiting
+func (w *waiting) tell(obstacle string) error {
 	key, message := obstacle, "not Ready yet: "+obstacle
 	switch {
 	case w.stall.HasCause():
@@ -48,7 +49,7 @@ func (n *node) tellWaiting(obstacle string) error {
 		w.told = map[string]time.Time{}
 	}
 	w.last, w.told[key] = key, time.Now()
-	return n.tell(message)
+	return w.node.tell(message)
 }
 
 // crashKey leaves out the lines from the logs, because their time stamps differ at each restart.
@@ -83,19 +84,21 @@ func (w *waiting) withCrashes(reason string) string {
 }
 
 // readCauses returns the last errors of the node's static pods or kubelet, which Talos' own status lacks, or "".
-func readCauses(ctx context.Context, n *node) string {
-	n.waiting.causesRead = time.Now()
-	causes, _ := n.admin.FailureCauses(ctx, n.host()) // the wait is reported without them
+func (jn *join) readCauses(ctx context.Context) string {
+	jn.waiting.causesRead = time.Now()
+	causes, _ := jn.node.admin.FailureCauses(ctx, jn.node.host()) // the wait is reported without them
 	return strings.Join(causes, "; ")
 }
 
 // tellCauses explains a long wait. A node that starts well logs errors too, and so does one that waits for the bootstrap.
-func tellCauses(ctx context.Context, n *node) error {
-	isDue := time.Since(latest(n.snapshot().Since, n.waiting.causesRead)) >= silenceInterval
-	if !isDue || n.bootstrapWaits != "" || n.c.clusterGrows(n.Cluster, silenceInterval) {
+func (jn *join) tellCauses(ctx context.Context) error {
+	n := jn.node
+
+	isDue := time.Since(latest(n.snapshot().Since, jn.waiting.causesRead)) >= silenceInterval
+	if !isDue || jn.etcd.obstacle != "" || n.env.active.clusterGrows(n.Cluster, silenceInterval) {
 		return nil
 	}
-	causes := readCauses(ctx, n)
+	causes := jn.readCauses(ctx)
 	if causes == "" {
 		return nil
 	}

@@ -46,55 +46,53 @@ func takesArguments(n inventory.Node) bool {
 // wipeForRequest returns the step of the wipe for a request for the node's script. If a wipe is due
 // and not stored yet, the machine must ask again (I8).
 func (n *node) wipeForRequest(head bool) wipeStep {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.seen.wipe != wipeIdle || !n.reinstall || !n.record.ToldToWipe.IsZero() || !takesArguments(n.Node) {
-		return n.seen.wipe
-	}
-	if !head {
-		n.seen.wipe = wipeAsked
-	}
-	return wipeAsked
-}
+	isDue := n.reinstall && n.snapshot().ToldToWipe.IsZero() && takesArguments(n.Node)
 
-// setWipe sets the step of the wipe.
-func (n *node) setWipe(next wipeStep) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.seen.wipe = next
+	before := n.trace.change(func(seen *requests) {
+		if seen.wipe == wipeIdle && isDue && !head {
+			seen.wipe = wipeAsked
+		}
+	})
+	if before.wipe != wipeIdle || !isDue {
+		return before.wipe
+	}
+
+	return wipeAsked
 }
 
 // followWipe continues the wipe according to the node's requests. The zero transition means that the
 // state and its step stay the same.
-func (n *node) followWipe(ctx context.Context) (transition, error) {
-	seen, record := n.observed(), n.snapshot()
+func (nb *networkBoot) followWipe(ctx context.Context) (transition, error) {
+	n := nb.node
+
+	seen, record := n.trace.observed(), n.snapshot()
 	told := !record.ToldToWipe.IsZero()
 	switch {
 	case seen.wipe == wipeAsked && !told:
-		permit, err := n.preflight(ctx, preflight.Wipe)
+		permit, err := nb.permits.preflight(ctx, preflight.Wipe)
 		if err != nil {
 			return transition{}, err
 		}
-		return n.orderWipe(permit)
+		return nb.orderWipe(permit)
 	case seen.wipe == wipeAsked:
-		n.setWipe(wipeAllowed)
+		n.trace.setWipe(wipeAllowed)
 	case seen.wipe == wipeLoaded:
-		n.setWipe(wipeIdle)
+		n.trace.setWipe(wipeIdle)
 		n.amend(beginStage)
 		return transition{State: Booting, Step: step(stageWiping), Message: "wiping its system disk and rebooting"}, nil
 	case seen.rearmed || n.manual || !record.ToldToWipe.After(record.LastPowerOn):
 	case seen.stage == stageWiping, n.resumed && stages[seen.stage].rank < stages[stageInitramfs].rank: // the previous process may have missed the reboot
-		return n.armAgain(ctx)
+		return nb.armAgain(ctx)
 	}
 	return transition{}, nil
 }
 
 // orderWipe returns the transition after which the machine's script wipes its disk.
-func (n *node) orderWipe(permit preflight.Permit) (transition, error) {
+func (nb *networkBoot) orderWipe(permit preflight.Permit) (transition, error) {
 	if err := permit.Covers(preflight.WipeDisk); err != nil {
 		return transition{}, err
 	}
-	n.amend(func(r *store.Node) { r.ToldToWipe = time.Now() })
+	nb.node.amend(func(r *store.Node) { r.ToldToWipe = time.Now() })
 	return transition{State: Booting, Step: step(stageBinary), Message: "told to wipe its system disk"}, nil
 }
 
@@ -104,30 +102,30 @@ const wipeTime = 2 * time.Minute
 // armAgain sets the one-time network boot for the reboot after the wipe, because the first boot has
 // used up the earlier one. A machine that must be off for that begins its next attempt. After any
 // other refusal, most firmware boots from the network anyway, because the disk is empty.
-func (n *node) armAgain(ctx context.Context) (transition, error) {
-	n.mu.Lock()
-	n.seen.rearmed = true
-	n.mu.Unlock()
+func (nb *networkBoot) armAgain(ctx context.Context) (transition, error) {
+	n := nb.node
+
+	n.trace.change(func(seen *requests) { seen.rearmed = true })
 	if err := n.mayAct(ctx); err != nil {
 		return transition{}, err
 	}
-	defer n.closeBMC(ctx)
-	err := n.permitRearm(ctx)
+	defer nb.bmc.close(ctx)
+	err := nb.permits.permitRearm(ctx)
 	if err == nil {
-		_, err = n.armBoot(ctx)
+		_, err = nb.bmc.armBoot(ctx, nb.permits.permit)
 	}
 	// Such a BMC also takes the override while the kernel runs, which may not have started yet.
-	inFirmware := func() bool { return errors.Is(err, bmc.ErrMustBeOff) && n.observed().stage == stageWiping }
+	inFirmware := func() bool { return errors.Is(err, bmc.ErrMustBeOff) && n.trace.observed().stage == stageWiping }
 	for end := time.Now().Add(wipeTime); inFirmware() && time.Now().Before(end); {
-		if err = clock.Sleep(ctx, n.c.opts.PollInterval); err == nil && n.observed().stage == stageWiping {
-			_, err = n.armBoot(ctx)
+		if err = clock.Sleep(ctx, n.env.opts.PollInterval); err == nil && n.trace.observed().stage == stageWiping {
+			_, err = nb.bmc.armBoot(ctx, nb.permits.permit)
 		}
 	}
-	if inFirmware() && n.snapshot().Attempts < n.c.budgets().Attempts {
+	if inFirmware() && n.snapshot().Attempts < n.env.budgets().Attempts {
 		return transition{State: Pending, Message: "in POST after its wipe, where its BMC does not accept a one-time boot; power cycling"}, nil
 	}
 	if err != nil && ctx.Err() == nil {
-		n.c.opts.Log.Warn("the BMC does not accept the network boot after the wipe, so the firmware must select it",
+		n.env.opts.Log.Warn("the BMC does not accept the network boot after the wipe, so the firmware must select it",
 			"node", n.ID(), "bmc", n.BMC.Address, "error", err)
 	}
 	return transition{}, ctx.Err()
@@ -136,9 +134,11 @@ func (n *node) armAgain(ctx context.Context) (transition, error) {
 // cameUpConfigured decides about a node that booted from the network but runs the installation on
 // its disk. If it was told to wipe its disk, it did not, for example because its download failed.
 // Then it is wiped in the next attempt, if it has one left (I7).
-func (n *node) cameUpConfigured() (transition, error) {
+func (nb *networkBoot) cameUpConfigured() (transition, error) {
+	n := nb.node
+
 	const found = "it booted from the network and came up configured: its disk holds an installation"
-	record, budget := n.snapshot(), n.c.budgets().Attempts
+	record, budget := n.snapshot(), n.env.budgets().Attempts
 	refusal := cannotWipe(n.Node)
 	n.noteInstallation()
 	switch {
@@ -158,7 +158,9 @@ func (n *node) cameUpConfigured() (transition, error) {
 
 // missedWipe reports whether a node that was told to wipe its disk runs its old installation again. Its firmware falls back
 // to the disk if the boot server goes away before the kernel is loaded.
-func (n *node) missedWipe(ctx context.Context, host string) bool {
+func (nb *networkBoot) missedWipe(ctx context.Context, host string) bool {
+	n := nb.node
+
 	if !n.reinstall || n.snapshot().ToldToWipe.IsZero() {
 		return false
 	}
@@ -208,7 +210,7 @@ func isWipe(arg string) bool {
 // and began to power cycle. A run that continues must name them too. The permissions of a backup have
 // ended: a restore marks their machines as ones that may be in use (I15).
 func (c *Controller) BegunReinstalls(run store.Run) (map[string]bool, error) {
-	records, err := c.opts.Store.Nodes("") // after a rename of its cluster, they have the former name
+	records, err := c.env.opts.Store.Nodes("") // after a rename of its cluster, they have the former name
 	begun := map[string]bool{}
 	for _, r := range records {
 		if r.Run == run.ID && r.Reinstall && !r.MayBeInUse && touched(r) {
@@ -225,7 +227,7 @@ func (n *node) endStale(r store.Node) error {
 	if n.machine.Stale == nil || !emptied || observation.KeepsEtcdData(n.volumes) {
 		return nil
 	}
-	if err := n.machine.EndStale(n.c.opts.Store); err != nil {
+	if err := n.machine.EndStale(n.env.opts.Store); err != nil {
 		return err
 	}
 	n.machine.Stale = nil

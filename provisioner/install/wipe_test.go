@@ -224,7 +224,7 @@ func TestI2AMachineWhoseReinstallFailedIsLeftAloneByTheNextRun(t *testing.T) {
 func TestI8OnlyTheBootThatWipesHasTheArgument(t *testing.T) {
 	t.Parallel()
 	c, n, _ := inLife(t, &site{}, PowerCycled, stepNone)
-	c.opts.Delivery, n.reinstall, n.record.LastPowerOn = DeliverByURL, true, time.Now().Add(-time.Minute)
+	c.env.opts.Delivery, n.reinstall, n.record.LastPowerOn = DeliverByURL, true, time.Now().Add(-time.Minute)
 	n.run.AcceptDataLoss = true
 	n.run.Approved.Accepted = Request{AcceptDataLoss: true}.accepted()
 	n.renewToken()
@@ -242,7 +242,7 @@ func TestI8OnlyTheBootThatWipesHasTheArgument(t *testing.T) {
 	}
 	follow := func(moves bool) {
 		t.Helper()
-		next, err := n.followWipe(t.Context())
+		next, err := n.networkBoot.followWipe(t.Context())
 		if err != nil || (next.State != "") != moves {
 			t.Fatalf("%+v, %v; want a move: %t", next, err, moves)
 		}
@@ -254,8 +254,8 @@ func TestI8OnlyTheBootThatWipesHasTheArgument(t *testing.T) {
 	}
 	head := request
 	head.Head = true
-	if a := c.Direct(t.Context(), head); a.Kind != httpboot.Wait || n.observed().wipe != wipeIdle {
-		t.Errorf("a HEAD: %+v, and it counts as %d", a, n.observed().wipe)
+	if a := c.Direct(t.Context(), head); a.Kind != httpboot.Wait || n.trace.observed().wipe != wipeIdle {
+		t.Errorf("a HEAD: %+v, and it counts as %d", a, n.trace.observed().wipe)
 	}
 	asks("before anything is written down", answer{httpboot.Wait, false, false})
 	asks("while it is written down", answer{httpboot.Wait, false, false})

@@ -28,12 +28,12 @@ func (w workloadGuard) isOwn(d record.DrainedNode) bool {
 func isExpired(d record.DrainedNode) bool { return time.Since(d.At) > baselineLife }
 
 func (w workloadGuard) listDrained() ([]record.DrainedNode, error) {
-	cluster, err := w.n.c.registry().Find(w.n.Cluster)
+	cluster, err := w.n.env.registry().Find(w.n.Cluster)
 	return slices.DeleteFunc(slices.Clone(cluster.Drained), isExpired), stateFailure(cluster, err)
 }
 
 func (w workloadGuard) forget(gone record.DrainedNode) error {
-	return stateFailure(w.n.c.registry().Update(w.n.Cluster, func(c *record.Cluster) {
+	return stateFailure(w.n.env.registry().Update(w.n.Cluster, func(c *record.Cluster) {
 		c.Drained = slices.DeleteFunc(c.Drained, func(d record.DrainedNode) bool { return d.Site == gone.Site && d.Node == gone.Node })
 	}))
 }
@@ -53,7 +53,7 @@ func (w workloadGuard) recordBaseline(ctx context.Context, object guard.Node) er
 		return err
 	}
 	own := record.DrainedNode{Site: n.run.Site, Node: n.Name, At: time.Now().UTC(), Before: before}
-	return stateFailure(n.c.registry().Update(n.Cluster, func(c *record.Cluster) {
+	return stateFailure(n.env.registry().Update(n.Cluster, func(c *record.Cluster) {
 		c.Drained = append(slices.DeleteFunc(c.Drained, isExpired), own)
 	}))
 }
@@ -87,31 +87,19 @@ func (w workloadGuard) findShortages(ctx context.Context, g reinstall.Guards, cl
 	return found, err
 }
 
-// thenAwaitWorkloads delays the transition to Ready.
-func thenAwaitWorkloads(h handler) handler {
-	return func(ctx context.Context, n *node) (transition, error) {
-		next, err := h(ctx, n)
-		mayBeDrained := n.guards.works || n.snapshot().Reinstall
-		if err != nil || next.State != Ready || !mayBeDrained || n.c.current().Guards == nil {
-			return next, err
-		}
-		return next, workloadGuard{n}.awaitReturn(ctx)
-	}
-}
-
-func (w workloadGuard) awaitReturn(ctx context.Context) error {
+func (w workloadGuard) awaitReturn(ctx context.Context, returnToService func(context.Context)) error {
 	n := w.n
 	drained, err := w.listDrained()
 	i := slices.IndexFunc(drained, w.isOwn)
 	if i < 0 {
 		return err
 	}
-	g, err := n.c.guardsOf(ctx, n.run.Run)
+	g, err := n.env.guardsOf(ctx, n.run.Run)
 	if err != nil {
 		return err
 	}
 	if !g.NoWorkloadWait {
-		returnToService(ctx, n)
+		returnToService(ctx)
 		err = w.awaitPods(ctx, g, drained[i].Before)
 	}
 	if err == nil && !g.NoWorkloadWait {

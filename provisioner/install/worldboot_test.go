@@ -195,7 +195,7 @@ func (w *world) shows(m *machine) (identity.Facts, netip.Addr) {
 // aimed returns the machine that a run means by a node. It is found by its BMC, because the name
 // may belong to another machine since the plan was made. It is nil if no run works on the node.
 func (w *world) aimed(c *Controller, id string) *machine {
-	n := c.lookup(id)
+	n := c.env.active.lookup(id)
 	if n == nil {
 		return nil
 	}

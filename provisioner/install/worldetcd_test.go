@@ -165,7 +165,7 @@ func (e *EtcdWorld) Controller(i Inventory, state *store.Store, budgets Budgets,
 	if err != nil {
 		return nil, err
 	}
-	c.connectAPI = func(kubeconfig []byte) (bootstrap.API, error) { return stepsAPI{e, string(kubeconfig), epoch}, nil }
+	c.env.connectAPI = func(kubeconfig []byte) (bootstrap.API, error) { return stepsAPI{e, string(kubeconfig), epoch}, nil }
 	e.w.mu.Lock()
 	defer e.w.mu.Unlock()
 	e.w.c = c
