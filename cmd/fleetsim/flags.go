@@ -47,6 +47,7 @@ func parse(args []string) (options, error) {
 		return o, fmt.Errorf("--vendor %s: unknown vendor", *vendor)
 	}
 	o.config.Profile = profile
+	o.config.RegisterSchematics = true
 	return o, checkFlags(o.config)
 }
 

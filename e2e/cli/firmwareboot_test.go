@@ -3,6 +3,7 @@ package cli_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -96,4 +97,18 @@ func TestI13AControlPlaneThatJoinsEtcdIsNotRebootedForItsBootOrder(t *testing.T)
 	put(t, s.Fleet, second, text)
 	s.provision("install", "--yes").says(t, exitDone, "--node node-02 --powercycle")
 	wantBootSources(t, s.machine("node-02"), "network", "kexec")
+}
+
+func TestI28ANodeThatTalosDoesNotRebootIsNotInstalledBeforeItHasBootedItsDisk(t *testing.T) {
+	t.Parallel()
+
+	s := upgradeSite{t, newClusters(t, nil, singleNode)}
+
+	const file = "configs/prod/node-01.yaml"
+
+	config := textOf(t, filepath.Join(folderOf(s.Fleet), file))
+	put(t, s.Fleet, file, regexp.MustCompile(`installer:\n +image: .*\n`).ReplaceAllString(config, ""))
+
+	s.provision("install", "--yes").says(t, exitDone)
+	wantBootSources(t, s.machine("node-01"), "network", "disk")
 }

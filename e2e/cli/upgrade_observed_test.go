@@ -69,6 +69,19 @@ func TestKernelArgumentsThatGRUBWouldIgnoreAreRefusedUntilItTakesThem(t *testing
 	}
 }
 
+func TestGRUBTakesTheArgumentsOfTheImageWithoutAnInstallSection(t *testing.T) {
+	t.Parallel()
+
+	s := newUpgradeSite(t, fleet.Config{
+		Clusters: oneAndOne, TalosVersion: after, RegisterSchematics: true, Adjust: func(m *fleet.Machine) { m.Platform = "pcbios" },
+	})
+	s.setSchematic("customization: {extraKernelArgs: [intel_iommu=on]}")
+
+	if refused := s.refusals(); len(refused) > 0 {
+		t.Errorf("the refusals are %+v", refused)
+	}
+}
+
 func TestAnUpgradeStopsAtTheFirstNodeThatLacksAnExtensionUntilThatIsAccepted(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{

@@ -45,7 +45,7 @@ func (s upgradeSite) wantRecovered(name string, former talosnode.DiskState) {
 	if !keptState || got.EtcdMember != former.EtcdMember || !slices.Contains(got.HostFiles, keptFile) {
 		s.t.Errorf("%s has kept STATE: %t, and has the etcd member %x and the files %q", name, keptState, got.EtcdMember, got.HostFiles)
 	}
-	if boots := s.machine(name).Boots(); boots[len(boots)-1].Source != "disk" {
+	if boots := s.machine(name).Boots(); boots[len(boots)-1].Source != "disk" || boots[len(boots)-1].Kexec {
 		s.t.Errorf("the last boot of %s is %+v", name, boots[len(boots)-1])
 	}
 }
@@ -113,6 +113,94 @@ func TestALostNodeGetsItsPreviousSchematicBack(t *testing.T) {
 	failed, former := s.loseNode("node-02", toAfter...)
 	s.runQuoted(failed.out+failed.err, "pxe", "--yes", "--no-drain").says(t, exitDone)
 	s.wantRecovered("node-02", former)
+}
+
+func TestARecoveryBootsWithTheArgumentsOfThePreviousSchematic(t *testing.T) {
+	t.Parallel()
+
+	const arguments = "customization: {extraKernelArgs: [pci=realloc=off]"
+
+	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, TimeScale: 0.01, RegisterSchematics: true, Adjust: breakVersionOn("node-02")})
+	s.setSchematic(arguments + "}")
+	s.command(append(withoutKubernetes, "--to", before, "--node", "node-02", "--yes")...).says(t, exitDone)
+
+	put(t, s.Fleet, "schematic.yaml", arguments+", systemExtensions: {officialExtensions: [siderolabs/zfs]}}\n")
+	failed, former := s.loseNode("node-02", toAfter...)
+	s.runQuoted(failed.out+failed.err, "pxe", "--yes", "--no-drain").says(t, exitDone)
+	s.wantRecovered("node-02", former)
+
+	boots := s.machine("node-02").Boots()
+	if recovery := boots[len(boots)-2]; recovery.Source != "network" || !strings.Contains(recovery.Cmdline, "pci=realloc=off") {
+		t.Errorf("the recovery has booted %+v", recovery)
+	}
+}
+
+func TestALostNodeWithVirtualMediaIsSentToItsBootMenu(t *testing.T) {
+	t.Parallel()
+
+	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, TimeScale: 0.01, Adjust: breakVersionOn("node-02")})
+	edit(t, s.Fleet, "nodes/prod/node-02.yaml", "bmc:\n", "bmc:\n  boot: virtual-media\n")
+	failed, _ := s.loseNode("node-02", toAfter...)
+
+	for _, r := range []result{failed, s.provision("cluster", "health"), s.provision("plan")} {
+		if text := r.out + r.err; strings.Contains(text, "--method pxe") || !strings.Contains(text, "boot menu") {
+			t.Errorf("the advice is not the boot menu:\n%s", text)
+		}
+	}
+
+	s.command(append(withoutKubernetes, "--node", "node-02", "--to", before, "--method", "pxe", "--yes")...).says(t, exitRefused, "virtual media")
+}
+
+// loseNodeWithGRUB returns a site whose worker a person has brought back in the boot menu.
+func loseNodeWithGRUB(t *testing.T) upgradeSite {
+	t.Helper()
+
+	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, TimeScale: 0.01, Adjust: func(m *fleet.Machine) {
+		m.Platform = "pcbios"
+		m.Faults.UnbootableVersion = after
+	}})
+
+	failed, _ := s.loseNode("node-02", toAfter...)
+	failed.says(t, exitFailed, "talosctl rollback")
+
+	s.machine("node-02").BootPreviousEntry()
+	s.eventually("the previous version to run", func() bool { return s.running()["node-02"] == before })
+	s.verdictIs(health.Healthy, "unbooted-installation")
+
+	return s
+}
+
+func TestWithGRUBNoInstallerOverwritesTheOnlySlotThatBoots(t *testing.T) {
+	t.Parallel()
+
+	s := loseNodeWithGRUB(t)
+	s.provision("resume", "--yes").says(t, exitFailed, "talosctl rollback")
+	s.provision("resume", "--yes").says(t, exitFailed)
+
+	if disk := s.machine("node-02").Disk.State(); disk.PreviousVersion != before {
+		t.Errorf("its slots have %s and %s", disk.Version, disk.PreviousVersion)
+	}
+}
+
+func TestWithGRUBTheDoubtOutlastsTheRolloutUntilARebootEndsIt(t *testing.T) {
+	t.Parallel()
+
+	s := loseNodeWithGRUB(t)
+	s.provision("resume", "--abandon", shownCondition(t, s.Fleet).Blockers[0].Run, "--yes").says(t, exitDone)
+	s.verdictIs(health.Healthy, "unbooted-installation")
+	s.command(append(withoutKubernetes, "--node", "node-02", "--to", "v1.13.9", "--yes")...).says(t, exitRefused, "talosctl rollback")
+
+	// That is what the rollback does.
+	err := s.machine("node-02").Disk.Update(func(d *talosnode.DiskState) {
+		d.Version, d.PreviousVersion = d.PreviousVersion, d.Version
+		d.Entry, d.PreviousEntry = d.PreviousEntry, d.Entry
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	s.rebootWorker("--powercycle").says(t, exitDone)
+	s.verdictIs(health.Healthy)
 }
 
 func TestOnlyALostNodeIsBootedWhileItIsUnreachable(t *testing.T) {

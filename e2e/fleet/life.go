@@ -187,9 +187,10 @@ func (m *Machine) start(ctx context.Context, boot redfishtest.Boot, booted *Boot
 	case target == "UefiHttp":
 		outcome, booted.Err = m.firmware(nth).HTTPBoot(ctx, m.fleet.relay, boot.HTTPBootURI)
 	case (target == "Cd" || target == "UsbCd") && boot.Media != "":
-		// On a real medium the arguments are built in. Here they contain only the node's address.
+		// On a real medium the arguments are built in. Here they are the node's address, and what the imager of Talos adds to every ISO.
 		booted.Version, booted.schematic, booted.Err = m.fleet.readMedium(ctx, boot.Media)
 		booted.Cmdline = fmt.Sprintf("ip=%s::%s:%d::%s", m.IP, m.fleet.address(relayOffset), m.fleet.config.Network.Bits(), m.card(0).Name)
+		booted.Cmdline += " talos.halt_if_installed=1"
 		booted.Source = "medium"
 		if booted.Version != "" {
 			m.ledger.served(firmware.Served{Kernel: true})

@@ -99,6 +99,7 @@ func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 		if n.machine != nil {
 			hold := n.machine.Known.Hold
 			seen.Held = hold != nil && !hold.Removed
+			seen.Boot = n.machine.Known.Boot
 			seen.Fallback = n.machine.Known.FallbackRemedy()
 		}
 		if key, same, why := identity.Compare([]identity.Facts{n.Facts()}, seen.Talos.Facts); key.OfOneNode() && !same {

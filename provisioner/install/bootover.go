@@ -4,69 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/inventory/commandline"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/pxe/httpboot"
 )
-
-// An installed node can boot from the network over its installation. Talos finds its config on the
-// disk and uses it with the booted version. It does not change the disk.
-
-const haltArgument = "talos.halt_if_installed"
-
-// harmful are the kernel arguments with which such a boot would lose the node's data or would not
-// come up.
-var harmful = []struct{ prefix, why string }{
-	{"talos.experimental.wipe=", "wipes its disk"},
-	{haltArgument, "makes Talos halt if it finds an installation"},
-	{httpboot.ConfigArg, "gives it another config"},
-}
 
 // MayBootOver returns an error if booting a node from the network over its installation would harm
 // its data or cannot work. It contacts no machine.
-func (c *Controller) MayBootOver(n inventory.Node) error {
-	if n.BMC.Address == "" {
-		return errors.New("it has no bmc.address in the inventory")
-	}
-	args, err := n.BootCommandLine()
-	if err == nil {
-		_, err = commandline.InScript(args)
-	}
-	if err != nil {
-		return fmt.Errorf("its kernel arguments: %w", err)
-	}
-	for _, arg := range addSchematicArguments(args, n) {
-		for _, h := range harmful {
-			if strings.HasPrefix(arg, h.prefix) {
-				return fmt.Errorf("its kernel argument %s %s", arg, h.why)
-			}
-		}
-	}
-	return nil
-}
-
-func addSchematicArguments(args string, n inventory.Node) []string {
-	given := strings.Fields(args)
-	if n.Schematic != nil {
-		given = append(given, n.Schematic.Customization.ExtraKernelArgs...)
-	}
-
-	return given
-}
-
-// haltsIfInstalled reports whether the network boot of a node stops at a Talos on its disk (siderolabs/talos#9232).
-func haltsIfInstalled(n inventory.Node) bool {
-	args, _ := n.BootCommandLine() // the plan has refused what it cannot build
-
-	return slices.ContainsFunc(addSchematicArguments(args, n), func(arg string) bool { return strings.HasPrefix(arg, haltArgument) })
-}
+func (c *Controller) MayBootOver(n inventory.Node) error { return boots.CheckBootOver(n) }
 
 // BootOver boots an installed node once from the network, over its installation, with the version
 // and schematic of n. It returns when Talos is up with the config from the disk. The boot services

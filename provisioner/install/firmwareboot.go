@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -111,33 +113,62 @@ func adviseBootOrder(n *node) string {
 	return fmt.Sprintf("%s; if that is not Talos, put %s first in the firmware's boot order, %s, and continue with %s", look, disk, restart, advice.Install.Of(n.Cluster).Inline())
 }
 
-// stateOnDisk returns the state of a node that a plan finds running from its disk.
-func stateOnDisk(m *observation.Machine) State {
-	if i := installingOn(m.Known); i != nil && i.MayKexec {
+// describeBoot returns the boot of a node that runs its new installation, or is about to. i may be nil.
+func describeBoot(n inventory.Node, i *record.Installing, running talos.Running) record.LastBoot {
+	boot := boots.Describe(running, n.Schematic)
+	if i == nil {
+		return boot
+	}
+
+	wasRebooted := i.RebootedFrom != "" && boot.ID != "" && boot.ID != i.RebootedFrom
+	boot.ByFirmware = wasRebooted || !i.MayKexec
+
+	return boot
+}
+
+// needsReboot reports whether a node has yet to show that its installation boots. A config without an installer image makes
+// Talos go on without a reboot (shouldReboot in runtime/unattended_install.go).
+func (env *environment) needsReboot(boot record.LastBoot, i *record.Installing, running talos.Running) bool {
+	switch {
+	case i == nil, running.Container, boot.ProvesInstallation():
+		return false
+	case boot.Source == record.FromDisk:
+		return !env.opts.Kexec
+	}
+
+	// One reboot is all that can be asked, because a config or a schematic may give the installed system the same arguments.
+	return i.RebootedFrom == "" || i.RebootedFrom == boot.ID
+}
+
+// stateOnDisk returns the state of a node that a plan finds installed.
+func (pl *planner) stateOnDisk(m *observation.Machine) State {
+	i := installingOn(m.Known)
+	if pl.env.needsReboot(describeBoot(m.Node, i, m.Running), i, m.Running) {
 		return Configured
 	}
+
 	return Installed
 }
 
-// proveFirmwareBoot reboots an installed node that may have come up by kexec, as from virtual media. It reports whether the
-// node is through.
+// proveFirmwareBoot reboots a node that still runs its first boot, or may have come up by kexec. It reports whether the node
+// is through.
 func (db *diskBoot) proveFirmwareBoot(ctx context.Context, host string, running talos.Running) (through bool, err error) {
 	n := db.node
 
-	i := n.installing
-	if i == nil || !i.MayKexec {
+	boot := describeBoot(n.Node, n.installing, running)
+	boot.ByFirmware = boot.ByFirmware && !n.env.opts.Kexec
+	n.boot = boot
+
+	if !n.env.needsReboot(boot, n.installing, running) {
 		return true, nil
 	}
-	rebooted := i.RebootedFrom != "" && running.BootID != "" && running.BootID != i.RebootedFrom
-	if rebooted || running.Container || n.env.opts.Kexec {
-		i.MayKexec = false
-		return true, nil
-	}
+
 	// It may join etcd at any moment, and a second member that never returns would end the quorum (I13).
 	joinsEtcd := n.config.ControlPlane() && n.run.approval().Etcd == nil
 	if joinsEtcd || running.BootID == "" || mayHaveWorked(ctx, n.admin, host, running) {
 		return true, db.warnOfUnprovenBoot()
 	}
+
 	return false, db.rebootNewNode(ctx, host, running, "rebooting it, to verify that its firmware boots the installation")
 }
 

@@ -115,7 +115,7 @@ func (pl *planner) judgeMachine(ctx context.Context, p PlanNode, m *observation.
 		return p.refuse(f)
 	default:
 		p.Reinstall = false // the permission was for an installation that is gone (I15)
-		p = judgeConfigured(p, m)
+		p = pl.judgeConfigured(p, m)
 		p.Reason += fmt.Sprintf("; it was installed after run %s was interrupted, so that run skips it", unfinished)
 		return p
 	}
@@ -143,7 +143,7 @@ func (pl *planner) judgeSystem(ctx context.Context, p PlanNode, m *observation.M
 	case wipes:
 		return pl.judgeWipe(ctx, p, m, request)
 	case m.RunsConfig():
-		return judgeConfigured(p, m)
+		return pl.judgeConfigured(p, m)
 	}
 	return pl.judgeSilent(p, m, request)
 }
@@ -299,7 +299,7 @@ func (p PlanNode) refuseLeftOff(r store.Node) PlanNode {
 // judgeConfigured decides about a node whose Talos has a config (I2). If the cluster's certificate
 // proves that it is this node, the run waits for it or is done with it. If an earlier run brought
 // the node up, it is skipped. Every other node is held.
-func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
+func (pl *planner) judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 	n, running, ours := p.node, m.Running, m.System == observation.Configured
 	p.talosFacts = running.Facts
 	switch {
@@ -312,7 +312,7 @@ func judgeConfigured(p PlanNode, m *observation.Machine) PlanNode {
 		p.state = Configured
 		return p.decide(ActionFollow, fmt.Sprintf("has this cluster's config and is in stage %q at %s", running.Stage, p.host))
 	case ours && p.Until == UntilReady && notReady(running) != "":
-		p.state = stateOnDisk(m)
+		p.state = pl.stateOnDisk(m)
 		return p.decide(ActionFollow, "is installed at "+p.host+"; "+notReady(running))
 	case ours && n.TalosVersion != "" && running.Version != n.TalosVersion:
 		return p.decide(ActionSkip, describeOtherVersion(running.Version, n))

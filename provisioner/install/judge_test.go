@@ -43,8 +43,8 @@ func TestEachSkippedNodeGetsItsOwnReason(t *testing.T) {
 	skipped := map[string]PlanNode{
 		"install is not true": pl.judge(t.Context(), inventory.Node{}, nil, Request{}, ""),
 		`"west"`:              pl.judge(t.Context(), inventory.Node{Install: true, Labels: map[string]string{SiteLabel: "west"}}, nil, Request{}, ""),
-		"upgrade --cluster b": judgeConfigured(PlanNode{Until: UntilMaintenance, node: inventory.Node{Cluster: "b", Install: true, TalosVersion: "v1.14.2"}}, outdated),
-		"run r1":              judgeConfigured(PlanNode{}, &observation.Machine{Record: store.Node{Run: "r1", State: string(Maintenance)}}),
+		"upgrade --cluster b": pl.judgeConfigured(PlanNode{Until: UntilMaintenance, node: inventory.Node{Cluster: "b", Install: true, TalosVersion: "v1.14.2"}}, outdated),
+		"run r1":              pl.judgeConfigured(PlanNode{}, &observation.Machine{Record: store.Node{Run: "r1", State: string(Maintenance)}}),
 	}
 	for own, p := range skipped {
 		for reason := range skipped {

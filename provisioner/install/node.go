@@ -67,6 +67,8 @@ type node struct {
 	volumes      []talos.Volume // on its disks, when it was last seen in maintenance
 	// installing is stored with its machine, and may be nil.
 	installing *record.Installing
+	// boot is stored with its machine too.
+	boot record.LastBoot
 }
 
 // newNode makes the node of a run from the plan's decision. It stores nothing.
@@ -77,6 +79,7 @@ func (env *environment) newNode(r *run, p PlanNode, known *machines.Known) (*nod
 		machine: known.Find(p.node, p.Facts), trace: newBootTrace(), beforeEtcd: p.beforeEtcd, hasOutlet: p.outlet != nil,
 	}
 	n.installing = installingOn(n.machine)
+	n.boot = n.machine.Boot
 	if p.Action != ActionHold && p.Action != ActionFail { // nothing was learnt about nodes that are left alone
 		n.machineRecord = n.machine.Adopt(p.Facts, time.Now())
 	}
@@ -269,6 +272,7 @@ func (n *node) commit(change func(*store.Node), prefix string) error {
 	switch state := State(record.State); {
 	case state == Maintenance:
 		record.ConfiguredBy = ""
+		n.forgetBoot()
 	case state.Rank() >= Configured.Rank() && record.ConfiguredBy == "":
 		record.ConfiguredBy = record.Run
 	}
@@ -290,6 +294,9 @@ func (n *node) commit(change func(*store.Node), prefix string) error {
 		n.env.publish)
 }
 
+// forgetBoot is for a machine whose installation is gone.
+func (n *node) forgetBoot() { n.boot = record.LastBoot{} }
+
 // changedMachine returns the machine to store together with a record. It returns nothing if the
 // machine is stored already and has not changed.
 func (n *node) changedMachine(r store.Node) []store.Machine {
@@ -300,6 +307,7 @@ func (n *node) changedMachine(r store.Node) []store.Machine {
 	next.WasInstalled = next.WasInstalled || next.ConfiguredBy != ""
 	next.ConfiguredBy, next.LastPowerOn = r.ConfiguredBy, r.LastPowerOn
 	next.Installing = installingAt(n, r)
+	next.Boot = n.boot
 	switch state := State(r.State); {
 	case state == Maintenance:
 		next.Address, next.Role = "", ""

@@ -1,13 +1,13 @@
 package install
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
-	"cmp"
-
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
@@ -121,8 +121,8 @@ func (nb *networkBoot) bootHint(cause Cause) string {
 		hint = ipxeHint
 	case cause == CauseNoScript && heard && n.trace.observed().tftp == "":
 		hint = cmp.Or(last.advise(n.trace.observed().stage), hint)
-	case cause == CauseKernelNeverCameUp && haltsIfInstalled(n.Node):
-		hint = "its kernel argument " + haltArgument + " makes Talos halt if its disk has an installation; otherwise " + hint
+	case slices.Contains([]Cause{CauseKernelNeverCameUp, CauseMedium}, cause) && boots.HaltsIfInstalled(n.Node):
+		hint = "its kernel argument " + boots.HaltArgument + " makes Talos halt if its disk has an installation; otherwise " + hint
 	case cause == CauseKernelNeverCameUp && (!heard || last.Class != dhcp.ClassPlain):
 		hint += "; " + firmwareHint + " (" + wording.ManualURL("upgrades.md#add-a-system-extension") + ")"
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/dhcp"
@@ -127,13 +128,13 @@ func TestSilenceIsExplainedOnceAfterThreeMinutes(t *testing.T) {
 func TestAnArgumentThatHaltsTalosIsNamed(t *testing.T) {
 	t.Parallel()
 
-	withServer(t, haltArgument, redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
+	withServer(t, boots.HaltArgument, redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
 		t.Helper()
 
 		m.kernel = time.Hour
-		s.options.Inventory.Nodes[0].KernelArgs += " " + haltArgument + "=1"
+		s.options.Inventory.Nodes[0].KernelArgs += " " + boots.HaltArgument + "=1"
 
-		wantAllIn(t, s.run(Request{Until: UntilMaintenance}, 6*time.Minute).Message, haltArgument)
+		wantAllIn(t, s.run(Request{Until: UntilMaintenance}, 6*time.Minute).Message, boots.HaltArgument)
 	})
 }
 

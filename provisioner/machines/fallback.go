@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -52,5 +53,5 @@ func (f Found) FallbackRemedy() string {
 	if f.Fallback == nil || f.Hold != nil {
 		return ""
 	}
-	return "its last upgrade was never confirmed: " + f.Fallback.Remedy(f.node.BMC.Address != "")
+	return "its last upgrade was never confirmed: " + f.Fallback.Remedy(boots.CheckBootOver(f.node) == nil)
 }

@@ -33,6 +33,8 @@ type Machine struct {
 	WasInstalled bool `json:"wasInstalled,omitempty"`
 	// Installing is nil if the machine has been Ready, or if its past is unknown.
 	Installing *record.Installing `json:"installing,omitempty"`
+	// Boot is the last boot of its installation that a job has seen.
+	Boot record.LastBoot `json:"boot,omitzero"`
 	// Address and Role are where its installation last answered, and as what. They may be empty.
 	Address string `json:"address,omitempty"`
 	Role    string `json:"role,omitempty"`

@@ -10,6 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/meta"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
+	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/inventory/schematic"
 )
 
@@ -36,7 +37,7 @@ type Details struct {
 	Extensions []Extension
 	// Schematic is the content of the running image's schematic, or nil if the node does not report it. It may hold secrets.
 	Schematic *schematic.Schematic `json:"-"`
-	// ExtraKernelArgs and GrubUseUKICmdline come from machine.install in the machine config.
+	// ExtraKernelArgs and GrubUseUKICmdline come from machine.install in the machine config. Without that section, the latter is true.
 	ExtraKernelArgs   []string
 	GrubUseUKICmdline bool
 	// EtcdImage is cluster.etcd.image in the machine config. "" means Talos' default.
@@ -86,7 +87,9 @@ func readDetails(ctx context.Context, c *session, host string) (Details, error) 
 	if err != nil {
 		return Details{}, fmt.Errorf("reading the machine config of %s: %w", host, err)
 	}
-	d.ExtraKernelArgs, d.GrubUseUKICmdline, d.EtcdImage = install.ExtraKernelArgs, install.GrubUseUKICmdline, install.etcdImage
+	d.ExtraKernelArgs = install.ExtraKernelArgs
+	d.GrubUseUKICmdline = data != nil && canonical.GrubUsesImageArgs(install.toLegacy())
+	d.EtcdImage = install.etcdImage
 	return d, nil
 }
 

@@ -36,13 +36,13 @@ func TestIssue9245DetailsTellSecureBoot(t *testing.T) {
 				ExtraKernelArgs: []string{"console=ttyS1", "intel_iommu=on"}, GrubUseUKICmdline: true,
 			},
 		},
-		"without Secure Boot": {config: noArgs, resources: []resource.Resource{security(false)}, want: talos.Details{SecureBootKnown: true}},
+		"without Secure Boot": {config: noArgs, resources: []resource.Resource{security(false)}, want: talos.Details{SecureBootKnown: true, GrubUseUKICmdline: true}},
 		"an etcd of its own": {
 			config:    "cluster: {etcd: {image: 'registry.k8s.io/etcd:v3.5.21'}}\nmachine: {install: {disk: /dev/sda}}\n",
 			resources: []resource.Resource{security(false)},
 			want:      talos.Details{SecureBootKnown: true, EtcdImage: "registry.k8s.io/etcd:v3.5.21"},
 		},
-		"nothing told": {config: of14},
+		"nothing told": {config: of14, want: talos.Details{GrubUseUKICmdline: true}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -14,6 +14,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"google.golang.org/protobuf/proto"
 	"gopkg.in/yaml.v3"
+
+	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 )
 
 // nodeConfig is the machine config from its resource without parsing. The client's own type would
@@ -59,6 +61,16 @@ type installSection struct {
 	GrubUseUKICmdline bool     `yaml:"grubUseUKICmdline"`
 	// etcdImage is cluster.etcd.image, which is in the same document.
 	etcdImage string
+	isGiven   bool
+}
+
+// toLegacy returns the keys about GRUB in the type of Talos, or nil for a config without machine.install.
+func (s installSection) toLegacy() *v1alpha1.InstallConfig {
+	if !s.isGiven {
+		return nil
+	}
+
+	return &v1alpha1.InstallConfig{InstallGrubUseUKICmdline: &s.GrubUseUKICmdline}
 }
 
 // installSectionOf finds machine.install in the documents of a config. It does not return the
@@ -87,6 +99,7 @@ func installSectionOf(data []byte) (installSection, error) {
 		if document.Machine.Install != nil {
 			document.Machine.Install.etcdImage = found.etcdImage
 			found = *document.Machine.Install
+			found.isGiven = true
 		}
 		if image := document.Cluster.Etcd.Image; image != "" {
 			found.etcdImage = image

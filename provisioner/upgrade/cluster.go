@@ -52,6 +52,8 @@ type Member struct {
 	// remedy if it does not respond.
 	Fallback     *record.Fallback
 	FallbackHint string
+	// Boot is the last one that a job has seen.
+	Boot record.LastBoot
 }
 
 // HeldFinding says why a member with Held is left alone.

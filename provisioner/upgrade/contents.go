@@ -86,8 +86,11 @@ func findLacks(promised record.Contents, extensions []string, cmdline string) (l
 	if cmdline == "" { // Talos reports it since 1.11
 		return lacks
 	}
-	for _, arg := range namesExcept(promised.KernelArgs, strings.Fields(cmdline)) {
-		lacks = append(lacks, "the kernel argument "+arg)
+	has := strings.Fields(cmdline)
+	for _, arg := range namesExcept(promised.KernelArgs, has) {
+		if name, value, _ := strings.Cut(arg, "="); value != "" || !slices.Contains(has, name) { // Talos writes name= as name
+			lacks = append(lacks, "the kernel argument "+arg)
+		}
 	}
 	return lacks
 }

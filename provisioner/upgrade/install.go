@@ -164,8 +164,8 @@ func (n *node) installOnce(run context.Context) (transition, error) {
 		Check: func(seen talos.Running, d talos.Details) error { return order.check(ctx, seen, d) },
 	}
 	request.Stage = legacy && n.record.Staged
-	if legacy && n.r.o.PowerCycle {
-		request.Mode = talos.RebootPowercycle
+	if legacy {
+		request.Mode = n.chooseRebootMode()
 	}
 	err := n.r.o.Talos.Upgrade(ctx, n.record.Host, request)
 	if errors.Is(err, errNoOrderNeeded) {

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,11 +34,15 @@ func (o *installOrder) check(ctx context.Context, seen talos.Running, d talos.De
 	if last, _ := entryVersion(d.DefaultEntry); r.NetBooted && d.BootedEntry == "" && last == r.From && r.From != r.Target {
 		d.BootedEntry = d.DefaultEntry // its disk still boots what it ran before
 	}
-	b := nextBootOf(seen, d, n.ordered)
+	suspect, err := n.findSuspectDefault(ctx, seen)
+	if err = cmp.Or(err, n.noteBootBeforeUpgrade(ctx, seen, d)); err != nil {
+		return err
+	}
+	b := nextBootOf(seen, d, n.ordered).orSuspect(suspect)
 	if r.Recovers && r.NetBooted { // nothing on its disk is in use, and a reboot without an installer would lose it again
 		b = nextBoot{}
 	}
-	f, refused := b.refusal(r.Node, r.Host, r.Image, r.Target, adviseResume(r.Cluster))
+	f, refused := b.refusal(r.Cluster, r.Node, r.Host, r.Image, r.Target, adviseResume(r.Cluster))
 	switch {
 	case seen.BootID != r.BootID:
 		return fmt.Errorf("its boot ID is now %q, and not %s", seen.BootID, r.BootID)
@@ -61,7 +66,7 @@ func (o *installOrder) check(ctx context.Context, seen talos.Running, d talos.De
 			return err
 		}
 	}
-	err := n.noteOrder(ctx, r.BootID, r.Image)
+	err = n.noteOrder(ctx, r.BootID, r.Image)
 	o.given = err == nil
 	return err
 }

@@ -40,6 +40,8 @@ type node struct {
 	// problem is what the node is waited for. told is the last one that an event has named.
 	problem, told string
 	toldAt        time.Time
+	// hasOrderedReboot means that this process has ordered the reboot that the node is in.
+	hasOrderedReboot bool
 }
 
 type (
@@ -81,6 +83,9 @@ func (n *node) Fail(ctx context.Context, err error) error {
 	f := &failure{verdict: VerdictUnfit, err: err}
 	_ = errors.As(n.addCauses(ctx, err), &f)
 	n.explainManifestFault(ctx, f)
+	if err := n.noteLoss(ctx, f.verdict); err != nil {
+		return err
+	}
 	failed := n.update(ctx, func(r *Record) {
 		r.FailedIn, r.FailedStep = r.State, r.Step
 		r.State, r.Step, r.Message = Failed, "", string(f.verdict)

@@ -45,7 +45,12 @@ func (n *node) followLegacyUpgrade(ctx context.Context) (note func() error, stop
 var stagedRetryHint = advice.Format("%s stages the upgrade, so that Talos installs it early in its next boot, when no file is open", resumeHint)
 
 // explainOldImage returns the failure of a node that has rebooted, and does not run the new image.
-func (n *node) explainOldImage(result Verdict, seen talos.Running) error {
+func (n *node) explainOldImage(ctx context.Context, result Verdict, seen talos.Running) error {
+	suspect, err := n.findSuspectDefault(ctx, seen)
+	if err != nil {
+		return err
+	}
+
 	r := n.record
 	f := &failure{verdict: result, err: errors.New(describe(r, result, seen))}
 	switch entry := verdict.UnbootedEntry(seen); {
@@ -57,6 +62,9 @@ func (n *node) explainOldImage(result Verdict, seen talos.Running) error {
 	case entry != "":
 		f.err = fmt.Errorf("%w; its next boot starts %s again", f.err, entry)
 		f.hint = advice.Format("%s; then revert the version, or try it again with %s", discardHint, resumeHint)
+	case suspect != "":
+		f.err = fmt.Errorf("%w; it has not come back by itself, so its next boot may start %s again", f.err, r.Target)
+		f.hint = advice.Format("%s; then revert the version, or try it again with %s", verdict.RollbackHint, resumeHint)
 	case r.API == Legacy && result == VerdictRolledBack:
 		f.hint = advice.Format("either the upgrade failed before the reboot, or the new version failed to boot: the machine's console shows which; %s", stagedRetryHint)
 	}

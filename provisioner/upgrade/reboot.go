@@ -118,7 +118,7 @@ func (n *node) awaitBoot(ctx context.Context) (transition, error) {
 		case booted(n.record, seen):
 			n.told = ""
 
-			return transition{State: Verifying, Message: "it has rebooted"}, nil
+			return transition{State: Verifying, Message: "it has rebooted"}, n.noteOwnReboot(ctx, seen)
 		case verdict != VerdictGone || wait.IsOver():
 			return n.rescueOrFail(ctx, verdict, seen)
 		}
@@ -138,10 +138,7 @@ func (n *node) reboot(ctx context.Context) (transition, error) {
 			return transition{}, err
 		}
 	}
-	mode := talos.RebootDefault
-	if n.r.o.PowerCycle {
-		mode = talos.RebootPowercycle
-	}
+	mode := n.chooseRebootMode()
 	for attempt := 1; ; attempt++ {
 		if objection := n.objection(ctx); objection != nil {
 			return n.stopFor(ctx, objection)
@@ -152,6 +149,7 @@ func (n *node) reboot(ctx context.Context) (transition, error) {
 		}
 		err := n.rebootOnce(ctx, mode)
 		if countsAsOrdered(ctx, err) {
+			n.hasOrderedReboot = true
 			return ordered, nil
 		}
 		if seen := n.r.inspect(ctx, n.record.Host); !seen.Reached || booted(n.record, seen) {

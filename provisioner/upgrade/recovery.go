@@ -73,11 +73,11 @@ func (r Record) fallback() record.Fallback {
 }
 
 // adviseOnLoss returns the hint for a node that has not come back, or nil if its turn has installed no Talos.
-func (r Record) adviseOnLoss(hasBMC bool) advice.Hint {
+func (r Record) adviseOnLoss(hasBMC, canNetBoot bool) advice.Hint {
 	if r.Fallback == "" {
 		return nil
 	}
-	remedy := advice.Text(r.fallback().Remedy(hasBMC))
+	remedy := advice.Text(r.fallback().Remedy(canNetBoot))
 	if r.Rescued || !hasBMC {
 		return advice.Format("%s; %s waits for it again", remedy, resumeHint)
 	}

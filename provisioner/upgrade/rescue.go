@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/util/advice"
@@ -60,7 +61,9 @@ func (n *node) explainLoss(text, power string, reading bmcreport.Reading, seen t
 }
 
 func (n *node) failAsGone(hasBMC bool, err error) error {
-	return &failure{verdict: VerdictGone, err: err, hint: n.record.adviseOnLoss(hasBMC)}
+	canNetBoot := hasBMC && rolloutapi.AdaptNetBootChecker(n.r.o.BMC).CanBootOver(n.record.Node)
+
+	return &failure{verdict: VerdictGone, err: err, hint: n.record.adviseOnLoss(hasBMC, canNetBoot)}
 }
 
 func addEvidence(text string, reading bmcreport.Reading) string {

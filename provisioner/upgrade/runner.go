@@ -31,6 +31,7 @@ type Runner struct {
 	talos      rolloutapi.Talos
 	kubernetes rolloutapi.Kubernetes
 	orders     rolloutapi.OrderLog
+	boots      rolloutapi.BootLog
 	restorer   restorer
 	editor     recordEditor
 	// examiner is nil unless o.BMC is one.
@@ -88,7 +89,8 @@ func New(o Options) (*Runner, error) {
 	return &Runner{
 		o: o, pulled: map[string]bool{}, roles: map[string]string{}, latest: map[string]Record{}, unavailable: map[string]bool{},
 		talos: rolloutapi.AdaptTalos(o.Talos), kubernetes: rolloutapi.AdaptKubernetes(o.Kubernetes),
-		orders: rolloutapi.AdaptStore(o.Store), restorer: adapt.Or[restorer](o.Configs, nil), editor: adapt.Or[recordEditor](o.Store, nil),
+		orders: rolloutapi.AdaptStore(o.Store), boots: rolloutapi.AdaptBootLog(o.Store),
+		restorer: adapt.Or[restorer](o.Configs, nil), editor: adapt.Or[recordEditor](o.Store, nil),
 		examiner: adapt.Or[rolloutapi.MachineExaminer](o.BMC, nil),
 	}, nil
 }

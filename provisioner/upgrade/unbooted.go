@@ -60,6 +60,18 @@ type nextBoot struct {
 	unknown  bool
 	// ordered is the image that the node may have installed in this boot.
 	ordered string
+	// isSuspect means that ordered is an earlier upgrade, from which the node has not come back by itself.
+	isSuspect bool
+}
+
+// orSuspect treats a default entry that may be a failed upgrade like an installation in this boot. image may be "".
+func (b nextBoot) orSuspect(image string) nextBoot {
+	if image != "" && b.ordered == "" {
+		b.ordered = image
+		b.isSuspect = true
+	}
+
+	return b
 }
 
 // nextBootOf compares the entry that a node has booted with the one that it boots next.
@@ -92,7 +104,7 @@ var (
 func adviseResume(cluster string) string { return "run " + advice.Resume.Of(cluster).Inline() }
 
 // refusal returns the reason why a node can neither install an image nor just reboot into it. then says how to go on after the remedy.
-func (b nextBoot) refusal(node, host, image string, target Version, then string) (f Finding, refused bool) {
+func (b nextBoot) refusal(cluster, node, host, image string, target Version, then string) (f Finding, refused bool) {
 	const harm = "another installation would delete the version that it runs"
 	switch {
 	case b.needsOnlyReboot(image, target):
@@ -100,6 +112,9 @@ func (b nextBoot) refusal(node, host, image string, target Version, then string)
 	case b.unbooted != "":
 		f = Find(CodeUnbooted, node, "it has installed %s without booting it, and that is not known to be %s; %s", b.unbooted, image, harm)
 		f.Hint = discardHint.For(advice.Subject{Host: host})
+	case b.isSuspect:
+		f = Find(CodeUnbooted, node, "its default boot entry may still be %s, from which it has not come back; %s", b.ordered, harm)
+		f.Hint = verdict.SuspectHint.For(advice.Subject{Cluster: cluster, Node: node, Host: host})
 	case b.unknown && b.ordered != "":
 		f = Find(CodeUnbooted, node, "it may have installed %s without booting it; %s", b.ordered, harm)
 		// If nothing was installed, a rollback would boot an older version.
@@ -112,7 +127,7 @@ func (b nextBoot) refusal(node, host, image string, target Version, then string)
 }
 
 func (m Machine) nextBoot() nextBoot {
-	return nextBootOf(m.Running, m.Details, orderedIn(m.Running.BootID, m.orderNote, m.Last))
+	return nextBootOf(m.Running, m.Details, orderedIn(m.Running.BootID, m.orderNote, m.Last)).orSuspect(verdict.FindSuspectDefault(m.Boot, m.Running))
 }
 
 // checkUnbooted holds a node whose running version an installer would delete.
@@ -120,18 +135,26 @@ func checkUnbooted(p planner, m Machine, n *PlanNode) []Finding {
 	if len(n.Stops) == 0 {
 		return noteUnbooted(p, m, n)
 	}
-	return m.installFindings(n.Image, n.next())
+	return m.installFindings(p.Cluster, n.Image, n.next())
 }
 
 // noteUnbooted says that a node on which nothing is installed will still boot another system.
 func noteUnbooted(_ planner, m Machine, _ *PlanNode) []Finding {
-	b := m.nextBoot()
-	if b.unbooted == "" {
+	var f Finding
+
+	switch b := m.nextBoot(); {
+	case b.unbooted != "":
+		f = Find(CodeUnbooted, m.Name, "it has installed %s, and starts that at its next reboot", b.unbooted)
+		f.Hint = discardHint.For(advice.Subject{Host: m.Host})
+	case b.isSuspect:
+		f = Find(CodeUnbooted, m.Name, "its next reboot may start %s, from which it has not come back before", b.ordered)
+		f.Hint = verdict.RollbackHint.For(advice.Subject{Host: m.Host})
+	default:
 		return nil
 	}
-	f := Find(CodeUnbooted, m.Name, "it has installed %s, and starts that at its next reboot", b.unbooted)
+
 	f.Blocks = ScopeNote
-	f.Hint = discardHint.For(advice.Subject{Host: m.Host})
+
 	return []Finding{f}
 }
 
@@ -141,7 +164,7 @@ func (p planner) resumeFindings(m Machine) []Finding {
 	if !early || m.Last.NetBooted || p.Software.kind().Version != kinds.TalosVersion {
 		return nil
 	}
-	found := m.installFindings(m.Last.Image, m.Last.Target)
+	found := m.installFindings(p.Cluster, m.Last.Image, m.Last.Target)
 	if len(blocking(found, ScopeNode)) > 0 {
 		found[0].Blocks = ScopeRun
 	}
@@ -149,12 +172,12 @@ func (p planner) resumeFindings(m Machine) []Finding {
 }
 
 // installFindings returns at most one finding.
-func (m Machine) installFindings(image string, target Version) []Finding {
+func (m Machine) installFindings(cluster, image string, target Version) []Finding {
 	if !m.Running.Reached || m.DetailsErr != nil {
 		return nil
 	}
 	b := m.nextBoot()
-	f, refused := b.refusal(m.Name, m.Host, image, target, repeatHint)
+	f, refused := b.refusal(cluster, m.Name, m.Host, image, target, repeatHint)
 	switch {
 	case refused:
 	case b.needsOnlyReboot(image, target):

@@ -34,6 +34,9 @@ func verifyReboot(ctx context.Context, n *node) (transition, error) {
 	case verdict != VerdictUpgraded:
 		return n.rescueOrFail(ctx, verdict, seen)
 	}
+	if err := n.noteUpgradedBoot(ctx, seen); err != nil {
+		return transition{}, err
+	}
 	if !n.record.Cordoned {
 		return transition{State: Uncordoned, Message: "it runs " + n.record.Target.String()}, nil
 	}
@@ -96,7 +99,7 @@ func (n *node) rescueOrFail(ctx context.Context, verdict Verdict, seen talos.Run
 	case verdict == VerdictNeverRebooted && seen.Stage != "running":
 		return n.rescueShutdown(ctx, seen)
 	case n.record.Image != "" && (verdict == VerdictRolledBack || verdict == VerdictWrongSchematic):
-		return transition{}, n.explainOldImage(verdict, seen)
+		return transition{}, n.explainOldImage(ctx, verdict, seen)
 	case verdict == VerdictNotReady && seen.Stall.HasCause():
 		hint := advice.Text(advice.AskDiagnosis(n.r.o.Cluster))
 

@@ -39,7 +39,7 @@ func (e examination) acceptsNetworkBoot(n Node) bool {
 	hasNoSystem := n.Reach == Maintenance || !n.Heartbeat
 	isOnlyControlPlane := n.ControlPlane && e.planes.all == 1
 
-	return n.Fallback != "" && isOn && hasNoSystem && n.canBoot() && (e.canSpare(n) || isOnlyControlPlane)
+	return n.Fallback != "" && isOn && hasNoSystem && n.canBoot() && !n.NoNetworkBoot && (e.canSpare(n) || isOnlyControlPlane)
 }
 
 // acceptsPowerCycle is false for a node whose pods may still run.

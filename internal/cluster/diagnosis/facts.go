@@ -107,6 +107,8 @@ type MachineFacts struct {
 	Heartbeat bool `json:"heartbeat,omitempty"`
 	// Fallback is the Talos version that it ran before an upgrade which was never confirmed.
 	Fallback string `json:"fallback,omitempty"`
+	// NoNetworkBoot means that a network boot cannot bring Fallback back, as with virtual media.
+	NoNetworkBoot bool `json:"noNetworkBoot,omitempty"`
 	// WipedBy is the reinstallation that has told it to wipe its system disk, if it has not run since.
 	WipedBy string `json:"wipedBy,omitempty"`
 	// NeverReady means that an installation has given it a config, and that nothing has seen it Ready since.

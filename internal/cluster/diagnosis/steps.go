@@ -78,7 +78,7 @@ func offerBootMenu(nodes []Node) []advice.Step {
 	hasFallback := func(n Node) bool { return n.Fallback != "" }
 
 	return offer(nodes, hasFallback, "cannot boot its new Talos", func(n Node) advice.Step {
-		return advice.ByHand("select Talos " + n.Fallback + " in the boot menu of its disk")
+		return advice.ByHand("select Talos " + n.Fallback + " in the boot menu of its disk; once it runs, make that the default with one `talosctl rollback`")
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/internal/cluster/clusters"
 	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/restore"
@@ -39,6 +40,7 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	}
 	if n.known.Fallback != nil {
 		m.Fallback = n.known.Fallback.Version
+		m.NoNetworkBoot = boots.CheckBootOver(n.Node) != nil
 	}
 	if n.mayBeWiped() {
 		m.WipedBy = n.record.Run

@@ -65,6 +65,7 @@ func (c *cluster) buildObservation() verdict.Observation {
 		seen.Talos.Reached = n.answers()
 		seen.Held = n.known.Hold != nil && !n.known.Hold.Removed
 		seen.Foreign = n.foreign
+		seen.Boot = n.known.Boot
 		if n.answers() { // otherwise the diagnosis has its faults
 			seen.Hardware = n.hardware
 		}

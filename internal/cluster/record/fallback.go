@@ -26,11 +26,14 @@ func (f Fallback) Command() advice.Command {
 }
 
 // Remedy says how a node that cannot boot its upgrade gets the version back.
-func (f Fallback) Remedy(hasBMC bool) string {
-	byHand := "select Talos " + f.Version + " in the boot menu of its disk"
-	if !hasBMC {
-		return "if its new Talos does not boot, " + byHand + ", and then make that the default with " + advice.TalosctlDirect("rollback").For(advice.Subject{Host: f.Host})
+func (f Fallback) Remedy(canNetBoot bool) string {
+	rollback := advice.TalosctlDirect("rollback").For(advice.Subject{Host: f.Host})
+	byHand := "select Talos " + f.Version + " in the boot menu of its disk, and then make that the default with " + rollback
+
+	if !canNetBoot {
+		return "if its new Talos does not boot, " + byHand
 	}
+
 	return "if " + advice.Console.Of(f.Cluster, f.Node).Inline() + " shows that its new Talos does not boot, " + f.Command().Inline() +
 		" brings " + f.Version + " back and keeps its data, if the node has install: true; you can also " + byHand
 }

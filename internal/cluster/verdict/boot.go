@@ -3,6 +3,7 @@ package verdict
 import (
 	"strings"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -10,6 +11,23 @@ import (
 
 // DiscardHint makes the entry that a node runs its default again.
 var DiscardHint = advice.Format("drain it, and discard that installation with %s, which reboots it", advice.TalosctlDirect("rollback"))
+
+// RollbackHint is for a node that runs its previous Talos, and whose default boot entry is unknown. A second rollback would
+// undo the first.
+var RollbackHint = advice.Format("if somebody has selected this version in its boot menu, drain it, and make that the default with one %s, which reboots it",
+	advice.TalosctlDirect("rollback"))
+
+// SuspectHint also ends the doubt.
+var SuspectHint = advice.Format("%s; after that, %s shows what it boots by itself", RollbackHint, advice.Reboot.OnNode("--powercycle"))
+
+// FindSuspectDefault returns the failed upgrade that a node may boot next, unless its boot loader shows its default.
+func FindSuspectDefault(last record.LastBoot, r talos.Running) (image string) {
+	if _, unknown := FindUnbooted(r.Version, talos.Details{BootedEntry: r.BootedEntry, DefaultEntry: r.DefaultEntry}); !unknown {
+		return ""
+	}
+
+	return last.FindSuspectDefault(r.Version)
+}
 
 // EntryTag reads the name of a UKI, such as Talos-v1.13.9.efi, or Talos-v1.13.9~1.efi for a further one of that
 // version. systemd-boot reports names in lower case.
@@ -48,7 +66,14 @@ func UnbootedEntry(r talos.Running) string {
 	return entry
 }
 
-func (n Node) findUnbooted() []Finding {
+func (n Node) findUnbooted(cluster string) []Finding {
+	if image := FindSuspectDefault(n.Boot, n.Talos); image != "" {
+		f := find(Unbooted, n.Name, "it runs %s, but its next boot may start %s, from which it has not come back before", n.Talos.Version, image)
+		f.Hint = SuspectHint.For(advice.Subject{Cluster: cluster, Node: n.Name, Host: n.Talos.Host})
+
+		return []Finding{f}
+	}
+
 	entry := UnbootedEntry(n.Talos)
 	if entry == "" {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -25,6 +26,8 @@ type Node struct {
 	// Foreign says why the Talos at its address is that of another machine, or is "".
 	Foreign string
 	Talos   talos.Running
+	// Boot is the last one that a job has seen.
+	Boot record.LastBoot
 	// Hardware is what its BMC has last reported of its parts.
 	Hardware bmcreport.Reading
 	// Object is nil if the list of Nodes does not have it.
@@ -79,7 +82,7 @@ func (n Node) findings(cluster string, listed, apiDown bool) []Finding {
 	if !r.Ready && len(found) == 0 { // each of the above also leaves a condition unmet
 		found = append(found, find(NotRunning, n.Name, "%s", DescribeStage(r)).about(SubjectStage))
 	}
-	found = append(found, n.findUnbooted()...)
+	found = append(found, n.findUnbooted(cluster)...)
 	return append(found, Convergence(advice.Subject{Cluster: cluster, Node: n.Name, Host: r.Host}, r)...)
 }
 

@@ -17,7 +17,7 @@ import (
 func (b *builder) install() {
 	b.convert(runtime.UnattendedInstallConfigKind)
 	legacy, document := b.legacy.MachineConfig.MachineInstall, b.cfg.UnattendedInstallConfig() //nolint:staticcheck // the legacy form
-	b.keep("machine.install.grubUseUKICmdline", legacy == nil || legacy.GrubUseUKICmdline())
+	b.keep("machine.install.grubUseUKICmdline", GrubUsesImageArgs(legacy))
 	b.keep("machine.install.legacyBIOSSupport", legacy != nil && legacy.LegacyBIOSSupport())
 	if document != nil {
 		b.addInstall(document.InstallerImage(), document.VolumeSelector(), document.VolumeWipe())
@@ -34,6 +34,12 @@ func (b *builder) install() {
 	case !selector.IsZero(): // without a disk, nothing is installed
 		b.addInstall(legacy.Image(), selector, legacy.Zero())
 	}
+}
+
+// GrubUsesImageArgs reports whether the installer gives GRUB the command line of the image. It always does so without
+// machine.install, for which install is nil.
+func GrubUsesImageArgs(install *v1alpha1.InstallConfig) bool {
+	return install == nil || install.GrubUseUKICmdline()
 }
 
 func (b *builder) addInstall(image string, selector cel.Expression, wipe bool) {

@@ -116,6 +116,23 @@ type OrderLog interface {
 	NoteInstallOrder(ctx context.Context, order record.InstallOrder) error
 }
 
+// BootLog is a Store that remembers the last boot of each node. It outlasts a run, and follows the machine.
+type BootLog interface {
+	FindBoot(ctx context.Context, node string) (record.LastBoot, error)
+	NoteBoot(ctx context.Context, node string, boot record.LastBoot) error
+}
+
+// AdaptBootLog returns a log that knows no boot if the store has none.
+func AdaptBootLog(store any) BootLog { return adapt.Or[BootLog](store, absent{}) }
+
+// NetBootChecker is a BMC that knows whether a node could be recovered from the network.
+type NetBootChecker interface {
+	CanBootOver(node string) bool
+}
+
+// AdaptNetBootChecker trusts a BMC that does not know.
+func AdaptNetBootChecker(bmc any) NetBootChecker { return adapt.Or[NetBootChecker](bmc, absent{}) }
+
 // ComponentReader is a Talos that tells which images of Kubernetes a node runs.
 type ComponentReader interface {
 	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
@@ -128,10 +145,15 @@ func (absent) HoldsVIP(context.Context, string) (bool, error)                { r
 func (absent) Effects(context.Context, string) (talos.Effects, error)        { return talos.Effects{}, nil }
 func (absent) MirrorPods(context.Context, string) (map[string]string, error) { return nil, nil }
 func (absent) NoteInstallOrder(context.Context, record.InstallOrder) error   { return nil }
-func (absent) InventoryFolder() string                                       { return "" }
-func (absent) EtcdDefragment(context.Context, string) error                  { return errors.ErrUnsupported }
-func (absent) EtcdDisarm(context.Context, string) error                      { return errors.ErrUnsupported }
-func (absent) ProbeKubelet(context.Context, string) error                    { return errors.ErrUnsupported }
+func (absent) FindBoot(context.Context, string) (record.LastBoot, error) {
+	return record.LastBoot{}, nil
+}
+func (absent) NoteBoot(context.Context, string, record.LastBoot) error { return nil }
+func (absent) CanBootOver(string) bool                                 { return true }
+func (absent) InventoryFolder() string                                 { return "" }
+func (absent) EtcdDefragment(context.Context, string) error            { return errors.ErrUnsupported }
+func (absent) EtcdDisarm(context.Context, string) error                { return errors.ErrUnsupported }
+func (absent) ProbeKubelet(context.Context, string) error              { return errors.ErrUnsupported }
 func (absent) ProbeResolver(context.Context, string, time.Duration) error {
 	return errors.ErrUnsupported
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/safety/observation"
@@ -20,6 +21,7 @@ type nodeBMCs struct{ u *Upgrade }
 var (
 	_ upgrade.BMC                = nodeBMCs{}
 	_ rolloutapi.MachineExaminer = nodeBMCs{}
+	_ rolloutapi.NetBootChecker  = nodeBMCs{}
 )
 
 func (b nodeBMCs) Examine(ctx context.Context, name string, q bmcreport.Query) (bmcreport.Reading, error) {
@@ -29,6 +31,12 @@ func (b nodeBMCs) Examine(ctx context.Context, name string, q bmcreport.Query) (
 	}
 
 	return b.u.live.BMCs().Examine(ctx, n, q)
+}
+
+func (b nodeBMCs) CanBootOver(name string) bool {
+	n, err := b.u.live.Node(name)
+
+	return err == nil && boots.CheckBootOver(n) == nil
 }
 
 func (b nodeBMCs) PowerState(ctx context.Context, name string) (string, error) {

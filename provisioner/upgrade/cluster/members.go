@@ -119,7 +119,7 @@ func (u *Upgrade) listMembers(ctx context.Context) ([]upgrade.Member, error) {
 		access, _ := u.Access(n) // without a talosconfig, the node is reported as unreachable
 		members = append(members, upgrade.Member{
 			Access: access, Installed: machine.InstalledInCluster(), Installing: machine.Installing != nil, Fallback: machine.Fallback, FallbackHint: machine.FallbackRemedy(),
-			Name: n.Name, Host: n.IP, Schematic: u.desired(n).SchematicID, SchematicContent: u.desired(n).Schematic, Registry: n.InstallerRegistry, SecureBoot: n.SecureBoot, Labels: n.Labels,
+			Boot: machine.Boot, Name: n.Name, Host: n.IP, Schematic: u.desired(n).SchematicID, SchematicContent: u.desired(n).Schematic, Registry: n.InstallerRegistry, SecureBoot: n.SecureBoot, Labels: n.Labels,
 			// The boards of a chassis have the same serial. A serial that no other node has does no harm here.
 			Chassis: cmp.Or(u.live.Fleet.Reported(n.ID()).Serial, machine.Facts.Serial, n.Serial), Held: held, HeldHint: hint,
 		})

@@ -55,7 +55,11 @@ func (b netBooter) Boot(ctx context.Context, name string, target upgrade.Version
 	if err != nil {
 		return err
 	}
-	return b.u.Controller.BootOver(ctx, n)
+	last, err := runStore(b).FindBoot(ctx, name)
+	if err != nil {
+		return err
+	}
+	return b.u.Controller.BootOver(ctx, restoreArguments(n, last))
 }
 
 // selectsOnlyLostNodes reports whether an upgrade has lost each node of the request.

@@ -1,0 +1,72 @@
+package boots
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/commandline"
+	"github.com/talos-provision/provision/pxe/httpboot"
+)
+
+// An installed node can boot from the network over its installation. Talos finds its config on the disk, and uses it with the
+// booted version. It does not change the disk.
+
+// harmful are the kernel arguments with which such a boot would lose the node's data or would not come up.
+var harmful = []struct{ prefix, why string }{
+	{"talos.experimental.wipe=", "wipes its disk"},
+	{HaltArgument, "makes Talos halt if it finds an installation"},
+	{httpboot.ConfigArg, "gives it another config"},
+}
+
+// CheckBootOver returns an error if such a boot would harm the node's data, or cannot work.
+func CheckBootOver(n inventory.Node) error {
+	if n.BMC.Address == "" {
+		return errors.New("it has no bmc.address in the inventory")
+	}
+	if bootsHaltingISO(n) {
+		return fmt.Errorf("it boots from virtual media, and the ISO has %s, which makes Talos halt if it finds an installation", HaltArgument)
+	}
+
+	args, err := n.BootCommandLine()
+	if err == nil {
+		_, err = commandline.InScript(args)
+	}
+	if err != nil {
+		return fmt.Errorf("its kernel arguments: %w", err)
+	}
+
+	for _, arg := range slices.Concat(strings.Fields(args), listSchematicArguments(n)) {
+		for _, h := range harmful {
+			if strings.HasPrefix(arg, h.prefix) {
+				return fmt.Errorf("its kernel argument %s %s", arg, h.why)
+			}
+		}
+	}
+
+	return nil
+}
+
+// HaltsIfInstalled reports whether the network boot of a node stops at a Talos on its disk (siderolabs/talos#9232).
+func HaltsIfInstalled(n inventory.Node) bool {
+	args, _ := n.BootCommandLine() // a plan refuses what cannot be built
+	all := slices.Concat(strings.Fields(args), listSchematicArguments(n))
+
+	return bootsHaltingISO(n) || slices.ContainsFunc(all, func(arg string) bool { return strings.HasPrefix(arg, HaltArgument) })
+}
+
+// bootsHaltingISO is false if the schematic removes the argument.
+func bootsHaltingISO(n inventory.Node) bool {
+	return n.BMC.Boot == string(bmc.BootMedia) && !slices.Contains(listSchematicArguments(n), "-"+HaltArgument)
+}
+
+func listSchematicArguments(n inventory.Node) []string {
+	if n.Schematic == nil {
+		return nil
+	}
+
+	return n.Schematic.Customization.ExtraKernelArgs
+}
