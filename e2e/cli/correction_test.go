@@ -8,7 +8,10 @@ import (
 	"syscall"
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -250,4 +253,39 @@ func TestHealthLeadsToTheInstallationOfANodeThatIsNotInstalled(t *testing.T) {
 		t.Fatalf("the first advice is no installation: %+v", health)
 	}
 	provision(t, append(commands[0], "--dry-run")...).says(t, exitDone, "1 to install")
+}
+
+func TestI21ACorrectedManifestReachesAClusterThatHasNeverBeenReady(t *testing.T) {
+	t.Parallel()
+	kubeapi.Need(t)
+
+	s := upgradeSite{t, startFleet(t, fleet.Config{
+		Clusters: []fleet.Cluster{singleNode}, MachineConfigs: true, Kubernetes: true, TimeScale: 0.01,
+		Adjust: func(m *fleet.Machine) { m.Faults.NeverReady = true },
+	})}
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosconfig:", "configPatches: [../../p.yaml]\ntalosconfig:")
+	put(t, s.Fleet, "p.yaml", inlineValues("typo", "cni"))
+
+	install := func(until string) {
+		run := startProcessOn(t, s.Fleet, "prod")
+		run.await(until, mentions(until))
+
+		if err := run.cmd.Process.Signal(syscall.SIGKILL); err != nil {
+			t.Fatal(err)
+		}
+
+		run.end()
+	}
+
+	install("is not ready")
+	s.eventually("Talos to create the ConfigMap", func() bool {
+		_, err := s.Kubernetes("prod").Client.CoreV1().ConfigMaps("default").Get(t.Context(), "cni", metav1.GetOptions{})
+
+		return err == nil
+	})
+
+	put(t, s.Fleet, "p.yaml", inlineValues("right", "cni"))
+	install("applied its corrected manifests")
+	s.wantValue("cni", "right")
+	s.wantPending()
 }

@@ -24,6 +24,7 @@ type wholeAdmin struct {
 	installerReader
 	kubeconfigSource
 	linkLister
+	manifestReader
 	memberLister
 	puller
 	redactor
@@ -44,6 +45,7 @@ func adaptAdmin(a Admin) wholeAdmin {
 		hostDataLister:   adapt.Or[hostDataLister](a, absent{}),
 		kubeconfigSource: adapt.Or[kubeconfigSource](a, absent{}),
 		linkLister:       adapt.Or[linkLister](a, absent{}),
+		manifestReader:   adapt.Or[manifestReader](a, absent{}),
 		memberLister:     adapt.Or[memberLister](a, absent{}),
 		puller:           adapt.Or[puller](a, absent{}),
 		redactor:         adapt.Or[redactor](a, absent{}),
@@ -101,6 +103,10 @@ type usageReader interface {
 	DiskUsage(ctx context.Context, host string) ([]talos.DiskUsage, error)
 }
 
+type manifestReader interface {
+	Manifests(ctx context.Context, host string) ([]map[string]any, error)
+}
+
 type puller interface {
 	Pull(ctx context.Context, host, image string, progress func(string)) error
 }
@@ -144,6 +150,9 @@ type absent struct{}
 
 var errNoTalosAccess = errors.New("there is no access to its Talos API")
 
+func (absent) Manifests(context.Context, string) ([]map[string]any, error) {
+	return nil, errNoTalosAccess
+}
 func (absent) Endpoints() []string                                            { return nil }
 func (absent) Members(context.Context, string) ([]talos.ClusterMember, error) { return nil, nil }
 func (absent) Volumes(context.Context, string) ([]talos.Volume, error)        { return nil, nil }

@@ -56,6 +56,9 @@ func (pl *planner) judgeAddresses(ctx context.Context, plan *Plan, known *machin
 		if !getsAddress(p) {
 			continue
 		}
+		if p.Until.needsAccess() && pl.env.mayChangeAddress(p.node, p.config) {
+			plan.Nodes[i].Warnings = append(plan.Nodes[i].Warnings, "it has no ip, and "+adviseReservation(p.node, ""))
+		}
 		for _, f := range used.Conflicts(p.node) {
 			plan.Nodes[i].Reason += "; " + f.Message // a run without confirmation only shows this
 			plan.Nodes[i].Warnings = append(plan.Nodes[i].Warnings, f.Message+": "+f.Hint)

@@ -27,6 +27,7 @@ type correction struct {
 	config  machineconfig.Config
 	changes string
 	reboots bool
+	drift   drift.Node
 }
 
 // judgeCorrections compares the config of each node that the run would only wait for with that of the inventory.
@@ -121,10 +122,7 @@ func (pl *planner) planCorrection(ctx context.Context, p PlanNode, found drift.N
 		f.Hint = "undo that change, or run `" + reinstallCommand(p.node, Request{}) + "`"
 		return p.refuse(f)
 	}
-	changes := make([]string, 0, len(found.Keys)+1)
-	for _, key := range found.Keys {
-		changes = append(changes, key.String())
-	}
+	changes := machineconfig.Describe(found.Keys)
 	changesImages := !maps.Equal(found.Active.Images(), p.config.Images())
 	if changesImages {
 		changes = append(changes, "the images of Kubernetes changed")
@@ -143,7 +141,7 @@ func (pl *planner) planCorrection(ctx context.Context, p PlanNode, found drift.N
 		return p.refuse(&Failure{Cause: CauseMachineConfig, Err: err, Hint: cardsHint})
 	}
 	p.Warnings = append(p.Warnings, fit.warnings...)
-	p.correction = &correction{config: fit.config, changes: strings.Join(changes, ", "), reboots: found.NeedsReboot()}
+	p.correction = &correction{config: fit.config, changes: strings.Join(changes, ", "), reboots: found.NeedsReboot(), drift: found}
 	if stall.HasCause() { // Talos reads its mirrors and volumes anew at a boot
 		p.correction.reboots = true
 	}
@@ -215,6 +213,9 @@ func (db *diskBoot) sendCorrection(ctx context.Context, host string, running tal
 	}
 	if planned.changes == "" {
 		return db.rebootNewNode(ctx, host, running, "rebooting it, so that Talos pulls its images again")
+	}
+	if err := db.notePending(planned.drift, running); err != nil {
+		return storeError(err)
 	}
 	mode := talos.ApplyNow
 	if planned.reboots {

@@ -419,7 +419,7 @@ func (db *diskBoot) explainSilentInstall(ctx context.Context, last string) (tran
 
 	seen := db.lastSighting
 	disks := appendClause(appendClause(describeBootDisks(n.installing), reading.Describe()), reading.DescribeBootOrder())
-	f := failed(CauseNotInstalled, "it accepted its machine config and was unreachable for %s%s", timeout, disks)
+	f := failed(CauseNotInstalled, "it accepted its machine config and was unreachable at %s for %s%s", strings.Join(n.hosts(), " and "), timeout, disks)
 	otherwise := "if it is Talos, the screen shows what it lacks, such as its network or its installer image: fix that, and run `" + reinstallCommand(n.Node, Request{}) + "`"
 	switch {
 	case n.trace.observed().returned:
@@ -429,6 +429,9 @@ func (db *diskBoot) explainSilentInstall(ctx context.Context, last string) (tran
 		f = failed(CauseNotInstalled, "after %s: %s%s", timeout, last, disks)
 	}
 	f.Hint = adviseBootOrder(n) + "; " + otherwise + "; " + n.run.cut.find(ctx, n.env, n.Cluster).advisePowerCut(n.Node)
+	if n.env.mayChangeAddress(n.Node, n.config) {
+		f.Hint = adviseReservation(n.Node, n.bootMAC()) + ", and continue with " + advice.Install.Of(n.Cluster).Inline() + "; otherwise " + f.Hint
+	}
 	lacksSigners := signers == signersAbsent && n.env.knowsNoEtcd(n.Cluster)
 	if signers == signersFailed || lacksSigners {
 		f.Hint = "fix the control planes first, because a worker only responds once one of them has signed its certificate; if it is still silent then, " + f.Hint

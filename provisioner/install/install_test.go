@@ -92,7 +92,7 @@ func TestAnInstallationThatTakesTooLongIsToldByWhatTalosSaid(t *testing.T) {
 	}{
 		"still at it":            {installing, 0, CauseNotInstalled, `after 1h0m0s: Talos is in stage "installing"; its log says: failed to pull the installer`},
 		"and then silent":        {installing, 4 * time.Minute, CauseNotInstalled, `4m0s; last status at 00:00:00 UTC: Talos is in stage "installing"`},
-		"never an answer":        {talos.Running{}, 0, CauseNotInstalled, "unreachable for 1h0m0s"},
+		"never an answer":        {talos.Running{}, 0, CauseNotInstalled, "unreachable at 10.0.0.1 for 1h0m0s"},
 		"for another address":    {talos.Running{State: talos.Configured, Err: errors.New("the certificate of 10.0.0.1 names [127.0.0.1] instead")}, 0, CauseWrongPKI, "names [127.0.0.1] instead"},
 		"a stranger's authority": {talos.Running{State: talos.Configured, WrongPKI: true}, 0, CauseWrongPKI, "talosconfig certificate"},
 	} {

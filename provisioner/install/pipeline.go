@@ -67,7 +67,7 @@ func newPipeline(n *node, p PlanNode, gate *powerGate, proofs *outletProofs) *pi
 	pp.manualStart = &manualStart{node: n, permits: permits, turns: turns, gate: gate, proofs: proofs, probe: pp.networkBoot.probe}
 	pp.configuration = &configuration{node: n, bmc: session, disks: disks}
 	pp.diskBoot = &diskBoot{node: n, bmc: session, permits: permits, waiting: waits}
-	pp.join = &join{node: n, guards: guards, waiting: waits, etcd: &etcdBootstrap{node: n}}
+	pp.join = &join{node: n, guards: guards, waiting: waits, etcd: &etcdBootstrap{node: n}, manifests: &manifestSync{node: n}}
 
 	if p.outlet != nil {
 		pp.manualStart.outlet = switched{Outlet: p.outlet, mayCut: p.Outlet.Cuts}

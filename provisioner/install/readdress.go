@@ -1,9 +1,12 @@
 package install
 
 import (
+	"cmp"
 	"context"
+	"strings"
 
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -66,4 +69,16 @@ func (nb *networkBoot) leaseInPlaceOfIP(ctx context.Context) string {
 		return ""
 	}
 	return source.String()
+}
+
+// mayChangeAddress reports whether another DHCP server decides where an installed node responds. Talos identifies itself to it
+// differently once it has a config, and may get another lease (siderolabs/talos#7872).
+func (env *environment) mayChangeAddress(n inventory.Node, config machineconfig.Config) bool {
+	return n.IP == "" && len(config.Addresses()) == 0 && env.opts.Leases == nil
+}
+
+func adviseReservation(n inventory.Node, mac string) string {
+	mac = cmp.Or(mac, strings.Join(n.MACs, " or "), "its MAC")
+
+	return "your DHCP server may give it another address with its machine config: reserve one there for " + mac + ", and set that as its ip"
 }

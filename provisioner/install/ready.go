@@ -15,10 +15,11 @@ import (
 
 // join is the phase in which an installed node becomes a working member of its cluster.
 type join struct {
-	node    *node
-	guards  *serviceGuards
-	waiting *waiting
-	etcd    *etcdBootstrap
+	node      *node
+	guards    *serviceGuards
+	waiting   *waiting
+	etcd      *etcdBootstrap
+	manifests *manifestSync
 
 	// obstacle says why the node was not Ready when it was last asked.
 	obstacle string
@@ -69,6 +70,9 @@ func (jn *join) lookReady(ctx context.Context) (transition, error) {
 		running := n.admin.Inspect(ctx, host)
 		if !running.Reached || n.IP == "" && !n.env.fleet.IsNode(n.Node, running.Facts) {
 			continue
+		}
+		if err := jn.manifests.sync(ctx, host, running); err != nil {
+			return transition{}, err
 		}
 		jn.waiting.failures = running.PersistentFailures()
 		jn.waiting.stall = running.Stall
@@ -155,7 +159,7 @@ func (jn *join) readyFailed(ctx context.Context) (transition, error) {
 	if waits := jn.etcd.obstacle; waits != "" {
 		return transition{}, failed(CauseBootstrap, "etcd was not bootstrapped within %s: %s", timeout, jn.waiting.withCrashes(waits))
 	}
-	failure := failed(CauseNotReady, "after %s %s", timeout, jn.waiting.withCrashes(jn.obstacle))
+	failure := failed(CauseNotReady, "after %s %s", timeout, appendClause(jn.waiting.withCrashes(jn.obstacle), jn.manifests.obstacle))
 	if causes := jn.readCauses(ctx); causes != "" {
 		failure.Err = fmt.Errorf("%w; %s", failure.Err, causes)
 	}
