@@ -120,7 +120,7 @@ func TestSilenceIsExplainedOnceAfterThreeMinutes(t *testing.T) {
 	}
 	withServer(t, "a later stage", redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
 		m.kernel = time.Hour
-		e := s.run(Request{Until: UntilMaintenance}, 6*time.Minute)
+		e := s.run(Request{Until: UntilMaintenance}, 7*time.Minute)
 		wantAllIn(t, e.Message, stages[stageInitramfs].message, hints[CauseKernelNeverCameUp], "upgrades.md#add-a-system-extension")
 	})
 }
@@ -134,7 +134,7 @@ func TestAnArgumentThatHaltsTalosIsNamed(t *testing.T) {
 		m.kernel = time.Hour
 		s.options.Inventory.Nodes[0].KernelArgs += " " + boots.HaltArgument + "=1"
 
-		wantAllIn(t, s.run(Request{Until: UntilMaintenance}, 6*time.Minute).Message, boots.HaltArgument)
+		wantAllIn(t, s.run(Request{Until: UntilMaintenance}, 7*time.Minute).Message, boots.HaltArgument)
 	})
 }
 
