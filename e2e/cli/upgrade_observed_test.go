@@ -23,9 +23,9 @@ func (s upgradeSite) setSchematic(text string) {
 }
 
 // refusals returns the findings that keep the plan of an upgrade from beginning.
-func (s upgradeSite) refusals(args ...string) []upgrade.Finding {
+func (s upgradeSite) refusals() []upgrade.Finding {
 	s.t.Helper()
-	r := s.command(slices.Concat(withoutKubernetes, []string{"--single-node", "--dry-run", "-o", "json"}, args)...)
+	r := s.command(slices.Concat(withoutKubernetes, []string{"--single-node", "--dry-run", "-o", "json"})...)
 	var plan upgrade.Plan
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil {
 		s.t.Fatalf("%v: %+v", err, r)
