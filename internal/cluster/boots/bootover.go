@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/bmc"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/commandline"
-	"github.com/talos-provision/provision/pxe/httpboot"
 )
 
 // An installed node can boot from the network over its installation. Talos finds its config on the disk, and uses it with the
@@ -19,7 +19,7 @@ import (
 var harmful = []struct{ prefix, why string }{
 	{"talos.experimental.wipe=", "wipes its disk"},
 	{HaltArgument, "makes Talos halt if it finds an installation"},
-	{httpboot.ConfigArg, "gives it another config"},
+	{constants.KernelParamConfig + "=", "gives it another config"},
 }
 
 // CheckBootOver returns an error if such a boot would harm the node's data, or cannot work.
@@ -60,7 +60,7 @@ func HaltsIfInstalled(n inventory.Node) bool {
 
 // bootsHaltingISO is false if the schematic removes the argument.
 func bootsHaltingISO(n inventory.Node) bool {
-	return n.BMC.Boot == string(bmc.BootMedia) && !slices.Contains(listSchematicArguments(n), "-"+HaltArgument)
+	return n.BMC.Boot == "virtual-media" && !slices.Contains(listSchematicArguments(n), "-"+HaltArgument)
 }
 
 func listSchematicArguments(n inventory.Node) []string {
