@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -17,6 +18,26 @@ func TestAVirtualMachineIsInstalledWithTheDefaults(t *testing.T) {
 			vmStep{"a reinstallation keeps the user volume", (*vmSite).reinstall},
 		)
 	})
+}
+
+// Talos then installs the version that it runs, and does not reboot.
+func TestAVirtualMachineWithoutAnInstallerImageBootsItsDisk(t *testing.T) {
+	runVM(t, taloslab.VMSpec{Talos: taloslab.TalosVersion}, func(s *vmSite) {
+		s.editConfig = s.deleteInstallerImage
+		s.runSteps(
+			vmStep{"the README takes it from powered off to Ready, through its firmware", (*vmSite).install},
+			vmStep{"it comes back from a power cut", (*vmSite).cutPower},
+		)
+	})
+}
+
+func (s *vmSite) deleteInstallerImage(config string) string {
+	image := regexp.MustCompile(`(?m)^installer:\n +image: .*\n`)
+	if !image.MatchString(config) {
+		s.Fatal("the generated config has no installer image")
+	}
+
+	return image.ReplaceAllString(config, "")
 }
 
 func (s *vmSite) expectDefaults() {

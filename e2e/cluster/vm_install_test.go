@@ -2,10 +2,13 @@ package cluster_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/e2e/internal/lab"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 )
 
@@ -117,11 +120,28 @@ func (s *vmSite) fitInventory(command string) {
 		for name, text := range s.patches {
 			l.WriteFile("configs/k8s-prod/"+name, text)
 		}
+		if s.editConfig != nil {
+			s.useCompleteConfig()
+		}
 		// Then one run goes the whole way, from powered off to Ready.
 		if err := s.vm.PowerOff(s.Context()); err != nil {
 			s.Fatal(err)
 		}
 	}
+}
+
+func (s *vmSite) useCompleteConfig() {
+	const file = "configs/k8s-prod/" + vmName + ".yaml"
+
+	s.enter("provision config render " + vmName + " --cluster k8s-prod --out " + file)
+
+	generated, err := os.ReadFile(filepath.Join(lab.Folder, file))
+	if err != nil {
+		s.Fatal(err)
+	}
+
+	s.lab.WriteFile(file, s.editConfig(string(generated)))
+	s.lab.SetKeys(vmFile, "machineConfig: ../../"+file+"\nconfigPatches: []\n")
 }
 
 // expectData checks that the user volume has its file, and whether EPHEMERAL has.

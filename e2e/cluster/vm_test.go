@@ -84,6 +84,8 @@ type vmSite struct {
 	isControlPlane bool
 	// patches are further config patches for the installation, by their paths in the folder of the cluster.
 	patches map[string]string
+	// editConfig, if set, turns the VM's generated machine config into the complete one that it is installed with.
+	editConfig func(string) string
 }
 
 func (s *vmSite) enter(line string) { enter(s.lab, line) }

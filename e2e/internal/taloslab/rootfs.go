@@ -67,9 +67,12 @@ func cniConfig(node int, routed bool) string {
   "ipam": {"type": "host-local", "subnet": "10.244.%d.0/24", "dataDir": "/run/cni-ipam"}}]}`, routed, node)
 }
 
-// extensionsConfig has the entry that the Image Factory adds to its images.
+// extensionsConfig has the entry that the Image Factory adds to its images. Talos takes the registry of its default installer
+// from the author (parseAuthor in runtime/image_factory_schematic.go).
 func extensionsConfig(schematic string) string {
-	return fmt.Sprintf("layers: [{image: schematic.sqsh, metadata: {name: schematic, version: %q}}]\n", schematic)
+	const author = "Image Factory (https://factory.talos.dev)"
+
+	return fmt.Sprintf("layers: [{image: schematic.sqsh, metadata: {name: schematic, version: %q, author: %q}}]\n", schematic, author)
 }
 
 // writeTree makes a folder that belongs to a node's root. Names that end in / are folders.
