@@ -292,6 +292,31 @@ func TestAnUpgradeThatIsStoppedWhileItsNodeIsDownOffersTheRecovery(t *testing.T)
 	}
 }
 
+func TestI19AResumedRecoveryKeepsTheNodeFromTheUpgradeThatHasLostIt(t *testing.T) {
+	t.Parallel()
+
+	s := newGitSite(t, fleet.Config{Clusters: oneAndOne, TimeScale: 0.01, Adjust: breakVersionOn("node-02")}, "", "")
+	s.allowInstalls()
+	s.pushTalos(before, after)
+	_, former := s.loseNode("node-02")
+	s.eventually("its Node to be NotReady", func() bool { return s.remove("node-02", "--dead", "--dry-run").status == exitDone })
+
+	boots := s.boots()["node-02"]
+	endPause := s.machine("node-02").PauseKernel()
+	recovery := s.start("--node", "node-02", "--to", before, "--method", "pxe")
+	s.awaitMachine("it boots from the network", func() bool { return s.boots()["node-02"] > boots })
+	s.provision("stop").says(t, exitDone)
+	recovery.end()
+	endPause()
+
+	s.provision("resume", "--yes").says(t, exitDone)
+	s.wantRecovered("node-02", former)
+
+	if c := shownCondition(t, s.Fleet); c.Status != web.ConditionSuspended || c.Next != "" {
+		t.Errorf("the cluster is %s, and its next command is %q", c.Status, c.Next)
+	}
+}
+
 // allowInstalls marks the nodes install: true, unless they are.
 func (s upgradeSite) allowInstalls() {
 	s.t.Helper()

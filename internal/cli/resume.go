@@ -332,6 +332,9 @@ func (j *resumeJob) confirm(ctx context.Context) error {
 
 // start lifts them first, because the rollout may fail at once and suspend the cluster anew.
 func (j *resumeJob) start(ctx context.Context) (work, error) {
+	if j.r.plan.Recovers { // otherwise a daemon would upgrade the node again
+		return j.rolloutJob.start(ctx)
+	}
 	if len(j.r.lifted) > 0 { // a suspension that has begun since is not this command's to lift (I19)
 		return j.startUnlessSuspended(ctx)
 	}

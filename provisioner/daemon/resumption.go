@@ -198,6 +198,7 @@ func (d *Daemon) planContinuation(plan *web.Resumption, g source.Generation, c r
 	case run.unfinished():
 		plan.Job = run.ID
 		plan.Rollout = new(continuationOf(run, request, isStored))
+		plan.Recovers = slices.ContainsFunc(run.records, func(n upgrade.Record) bool { return n.Recovers })
 		excluded, err := d.open.findPresentNames(g, cluster, plan.Rollout.Exclude)
 		if err != nil {
 			return err

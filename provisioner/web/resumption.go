@@ -14,6 +14,8 @@ type Resumption struct {
 	Job  string    `json:"job,omitempty"`
 	// Rollout continues the one that has stopped or failed. It is nil if there is none, or if the daemon continues it by itself.
 	Rollout *UpgradeRequest `json:"rollout,omitempty"`
+	// Recovers means that Rollout brings back a node that an upgrade has lost. The suspensions then stay.
+	Recovers bool `json:"recovers,omitempty"`
 	// Continues means that the daemon continues an unfinished rollout by itself.
 	Continues bool `json:"continues,omitempty"`
 	// Install is the request for the nodes that an installation has left, or nil.

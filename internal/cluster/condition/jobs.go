@@ -174,7 +174,13 @@ func stoppedRollout(f Facts) []web.Blocker {
 	}
 	for _, n := range f.Rollout.Nodes {
 		// The probes only report such a node once it has had the time to boot.
-		if n.Fallback != "" && !f.isExplained(n.Node) && f.findHealth(n.Node).Status != lifecycle.Healthy {
+		isInDoubt := n.Fallback != "" && !f.isExplained(n.Node) && f.findHealth(n.Node).Status != lifecycle.Healthy
+
+		switch {
+		case n.Recovers && n.State != string(upgrade.Upgraded):
+			b.Summary = "the recovery of " + n.Node + " is unfinished"
+			b.Evidence = append(b.Evidence, "Until it has ended, its disk may still boot the Talos that has failed.")
+		case isInDoubt:
 			fallback := record.Fallback{Cluster: f.Cluster, Node: n.Node, Version: n.Fallback}
 			b.Evidence = append(b.Evidence, "The upgrade of "+n.Node+" is installed, and not confirmed.")
 			b.Instead = append(b.Instead, fallback.Command().Run().If("if "+n.Node+" cannot boot its new Talos"))
