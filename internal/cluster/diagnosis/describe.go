@@ -185,7 +185,16 @@ func (e examination) describeTalosUnreachable(nodes []Node) Diagnosis {
 	}
 }
 
-func (e examination) describeNoQuorum([]Node) Diagnosis {
+func (e examination) describeNoQuorum(nodes []Node) Diagnosis {
+	if !e.HadEtcd && !slices.ContainsFunc(nodes, func(n Node) bool { return !n.AwaitsEtcd }) {
+		return Diagnosis{
+			Summary:  "etcd has not started on any control plane",
+			Evidence: []string{"The state knows no etcd of this cluster. An installation bootstraps one if no control plane has data."},
+			Next:     advice.Install.Of(e.Cluster).Run(),
+			Instead:  []advice.Step{adviseRestore().If("if the cluster has run before")},
+		}
+	}
+
 	logs := advice.ByHand("check `talosctl logs etcd` on the control planes, and the network between them").If("if it stays so")
 	restore := adviseRestore().If("if most of them have lost their data")
 

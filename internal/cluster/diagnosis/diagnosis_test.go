@@ -356,3 +356,34 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEtcdThatHasNeverStartedIsBootstrappedAndNeverRestored(t *testing.T) {
+	t.Parallel()
+
+	waiting := unhealthy
+	waiting.AwaitsEtcd = true
+
+	for name, c := range map[string]struct {
+		third   node
+		hadEtcd bool
+		want    advice.Verb
+	}{
+		"all wait":             {waiting, false, advice.Install},
+		"one runs its etcd":    {unhealthy, false, advice.Health},
+		"the state knows etcd": {waiting, true, advice.Health},
+	} {
+		f := describeCluster(waiting, waiting, c.third)
+		f.HadEtcd = c.hadEtcd
+
+		if got := diagnosis.Diagnose(f)[0].Next.Command.Verb; got != c.want {
+			t.Errorf("%s: the next command is %v", name, got)
+		}
+	}
+
+	unborn := off
+	unborn.NeverReady = true
+
+	if instead := diagnosis.Diagnose(describeCluster(unborn, unborn, unborn))[0].Instead; len(instead) > 0 {
+		t.Errorf("a new cluster that is off is offered %v", instead)
+	}
+}

@@ -14,6 +14,8 @@ type Facts struct {
 	Cluster string
 	Nodes   []Node
 	Quorum  Quorum
+	// HadEtcd means that the state has seen an etcd of the cluster.
+	HadEtcd bool
 	// Restoring means that an etcd restore is unfinished, which decides about the control planes.
 	Restoring bool
 	// Waiting names the open job that cannot go on without the nodes that it Needs, such as "the upgrade to Talos v1.14.1".
@@ -113,6 +115,8 @@ type MachineFacts struct {
 	WipedBy string `json:"wipedBy,omitempty"`
 	// NeverReady means that an installation has given it a config, and that nothing has seen it Ready since.
 	NeverReady bool `json:"neverReady,omitempty"`
+	// AwaitsEtcd means that its etcd has not started, as before a bootstrap.
+	AwaitsEtcd bool `json:"awaitsEtcd,omitempty"`
 	// Swapped says how the machine behind its BMC differs from its file, or is "".
 	Swapped string `json:"swapped,omitempty"`
 	// SameName means that the other machine at its address has its node name, as after a swap of the mainboard.

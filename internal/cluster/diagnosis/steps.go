@@ -98,7 +98,9 @@ func (e examination) offerDeadRemoval(nodes []Node) []advice.Step {
 	}
 
 	if e.Quorum == QuorumLost {
-		return offer(nodes, Node.isMissingMember, "is lost for good, and with it the quorum", func(Node) advice.Step { return adviseRestore() })
+		hasServed := func(n Node) bool { return n.isMissingMember() && (e.HadEtcd || !n.NeverReady) }
+
+		return offer(nodes, hasServed, "is lost for good, and with it the quorum", func(Node) advice.Step { return adviseRestore() })
 	}
 
 	return offer(nodes, e.acceptsDeadRemoval, "will not come back", func(n Node) advice.Step {

@@ -21,6 +21,7 @@ import (
 func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	m := diagnosis.MachineFacts{ControlPlane: n.controlPlane, Install: n.Install, BMC: n.BMC.Address, Starting: power.isStarting()}
 	m.NeverReady = n.known.Installing != nil
+	m.AwaitsEtcd = n.answers() && n.vitals.Etcd.Waiting
 	m.SameName = n.foreign != "" && n.vitals.Kubernetes.Name == n.Name
 
 	if key, agrees, why := identity.Compare([]identity.Facts{n.Facts()}, n.behindBMC); key != "" && !agrees {
@@ -89,6 +90,7 @@ func (p *Prober) writeDiagnoses(c *cluster) {
 	}
 
 	facts := diagnosis.Facts{Cluster: c.name, Quorum: c.findQuorum(), Restoring: p.isRestoreInterrupted(c)}
+	facts.HadEtcd = facts.Quorum != diagnosis.QuorumLost || p.hasHadEtcd(c)
 	byName := make(map[string]*node, len(c.nodes))
 
 	for _, n := range c.nodes {
@@ -126,12 +128,23 @@ func (p *Prober) isRestoreInterrupted(c *cluster) bool {
 		return false
 	}
 
+	unfinished, _ := restore.Load(p.openRegistry(), c.name) // an unreadable record must not hide the outage
+
+	return unfinished.Run != ""
+}
+
+// hasHadEtcd is true for an unreadable record, so that no bootstrap is advised.
+func (p *Prober) hasHadEtcd(c *cluster) bool {
+	stored, err := p.openRegistry().Find(c.name)
+
+	return err != nil || !stored.EtcdSince.IsZero()
+}
+
+func (p *Prober) openRegistry() clusters.Registry {
 	registry := clusters.Registry{State: p.Store}
 	for _, n := range p.nodes {
 		registry.Nodes = append(registry.Nodes, n.Node)
 	}
 
-	unfinished, _ := restore.Load(registry, c.name) // an unreadable record must not hide the outage
-
-	return unfinished.Run != ""
+	return registry
 }

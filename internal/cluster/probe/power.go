@@ -109,7 +109,7 @@ func (p *Prober) askBMCs(ctx context.Context, maxAge time.Duration) {
 
 	for _, n := range p.nodes {
 		isOverdue := n.interrupted || outages[n.cluster] || time.Since(n.silentSince) > rebootTime
-		mayBeOff := !n.working || n.isInRollout() && isOverdue
+		mayBeOff := !n.working || (n.isInRollout() && isOverdue) || (n.interrupted && n.isPastConfig())
 		wanted := n.silent() && n.member() && mayBeOff && n.known.Hold == nil && n.BMC.Address != ""
 		if answered := p.bmcs.refresh(ctx, n.Node, wanted, maxAge, n.askWhyDown(), p.from.BMC); answered != nil {
 			answers = append(answers, answered)
@@ -164,6 +164,11 @@ func (p *Prober) findOutages() map[*cluster]bool {
 
 func (n *node) isInRollout() bool {
 	return lifecycle.State(n.record.State).Between(lifecycle.Cordoned, lifecycle.Upgraded)
+}
+
+// isPastConfig reports whether an installation has sent the node its config, after which it never switches the power.
+func (n *node) isPastConfig() bool {
+	return lifecycle.State(n.record.State).Between(lifecycle.Configured, lifecycle.Ready)
 }
 
 // silent reports whether the node was probed, and nothing answered.

@@ -341,18 +341,21 @@ func TestARequestedSweepSeesAPowerOnAtOnce(t *testing.T) {
 
 func TestTheNodeOfARolloutIsFoundOffIfNothingElseWillSaySo(t *testing.T) {
 	for name, c := range map[string]struct {
-		work Work
-		off  []int
-		want string
+		work  Work
+		state string
+		off   []int
+		want  string
 	}{
-		"it reboots":             {Active, []int{1}, "Progressing/Job"},
-		"the rack is off":        {Active, []int{1, 2}, "Down/PoweredOff"},
-		"its job is interrupted": {Interrupted, []int{1}, "Down/PoweredOff"},
+		"it reboots":                      {Active, "Rebooting", []int{1}, "Progressing/Job"},
+		"the rack is off":                 {Active, "Rebooting", []int{1, 2}, "Down/PoweredOff"},
+		"its job is interrupted":          {Interrupted, "Rebooting", []int{1}, "Down/PoweredOff"},
+		"its installation is interrupted": {Interrupted, "Configured", []int{1}, "Down/PoweredOff"},
+		"its installation powers it on":   {Interrupted, "Armed", []int{1}, "Progressing/Job"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withSite(t, 3, func(s *site) {
 				s.sweeps(1)
-				s.must(s.state.Record(store.Node{Cluster: "prod", Name: "n1", Run: "u1", State: "Rebooting", Since: time.Now()}, store.Event{}))
+				s.must(s.state.Record(store.Node{Cluster: "prod", Name: "n1", Run: "u1", State: c.state, Since: time.Now()}, store.Event{}))
 				s.working = map[string]Work{"prod/n1": c.work}
 				s.power = bmc.Off
 				s.kill(c.off...)
