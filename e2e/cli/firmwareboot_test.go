@@ -112,3 +112,17 @@ func TestI28ANodeThatTalosDoesNotRebootIsNotInstalledBeforeItHasBootedItsDisk(t 
 	s.provision("install", "--yes").says(t, exitDone)
 	wantBootSources(t, s.machine("node-01"), "network", "disk")
 }
+
+func TestANodeWhoseConfigHasAnotherAddressIsFoundThere(t *testing.T) {
+	t.Parallel()
+
+	s := upgradeSite{t, newClusters(t, nil, oneAndOne...)}
+
+	const file = "configs/prod/node-02.yaml"
+
+	ip := s.machine("node-02").IP
+	config := textOf(t, filepath.Join(folderOf(s.Fleet), file))
+	put(t, s.Fleet, file, strings.Replace(config, ip.String()+"/", ip.Next().String()+"/", 1))
+
+	s.provision("install", "--yes").says(t, exitDone, ip.Next().String())
+}

@@ -34,7 +34,7 @@ func (n *node) host() string {
 // to DHCP differently than iPXE, and may get another address (siderolabs/talos#11661, #10909).
 func (n *node) hosts() []string {
 	if n.IP != "" {
-		return []string{n.IP}
+		return append([]string{n.IP}, listRivalAddresses(n.Node, n.config)...)
 	}
 	var hosts []string
 	if source := n.trace.observed().source; source.IsValid() {

@@ -3,6 +3,7 @@ package install
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
@@ -75,6 +76,22 @@ func (nb *networkBoot) leaseInPlaceOfIP(ctx context.Context) string {
 // differently once it has a config, and may get another lease (siderolabs/talos#7872).
 func (env *environment) mayChangeAddress(n inventory.Node, config machineconfig.Config) bool {
 	return n.IP == "" && len(config.Addresses()) == 0 && env.opts.Leases == nil
+}
+
+// listRivalAddresses returns the addresses that a config has in the node's subnet in place of its ip, as after a typo.
+func listRivalAddresses(n inventory.Node, config machineconfig.Config) (hosts []string) {
+	network, err := n.Network()
+	if err != nil || slices.Contains(config.Addresses(), network.Address.Addr()) {
+		return nil
+	}
+
+	for _, address := range config.Addresses() {
+		if network.Address.Contains(address) {
+			hosts = append(hosts, address.String())
+		}
+	}
+
+	return hosts
 }
 
 func adviseReservation(n inventory.Node, mac string) string {

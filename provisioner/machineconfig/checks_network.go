@@ -42,6 +42,10 @@ func (k *checker) address(w inventory.Network, l *links) {
 		k.foretell(inventory.RuleConfigAddress, "add a DHCPv4Config or an address for the NIC", "has a link document, which disables the default DHCP, and assigns no address to any NIC: the installed node would have none")
 	case !w.Address.IsValid() || l.leases > 0:
 	case k.node.NetworkFrom == inventory.NetworkFromPatches && len(k.Addresses()) == 0: // its patches leave it to DHCP
+	case len(l.with(w.Address.Addr())) == 0 && slices.ContainsFunc(k.Addresses(), w.Address.Contains):
+		other := k.Addresses()[slices.IndexFunc(k.Addresses(), w.Address.Contains)]
+		k.warn(inventory.RuleConfigAddress, "correct one of the two", "does not assign its ip %s (%s) to an interface, but %s: the installed node would respond there",
+			k.node.IP, k.node.Origin("ip"), other)
 	case len(l.with(w.Address.Addr())) == 0 && l.documented:
 		k.warn(inventory.RuleConfigAddress, "add it to the addresses of a link, or add a DHCPv4Config", "does not assign its ip %s (%s) to an interface, and its link documents disable the default DHCP: the installed node would not have this address", k.node.IP, k.node.Origin("ip"))
 	case len(l.with(w.Address.Addr())) == 0:

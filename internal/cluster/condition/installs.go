@@ -69,7 +69,9 @@ func (f Facts) isOutdated(node string) bool {
 	if !n.InFirmware {
 		wasUnready := install.Cause(n.Cause) == install.CauseNotReady || install.Cause(n.Cause) == install.CauseBootstrap
 
-		return wasUnready && h.Status == lifecycle.Healthy
+		wasSilent := install.Cause(n.Cause) == install.CauseNotInstalled && !n.Reinstall // otherwise the old system may be the healthy one
+
+		return (wasUnready || wasSilent) && h.Status == lifecycle.Healthy
 	}
 
 	isPastPOST := h.Machine.Report != nil && h.Machine.Report.Stage == bmcreport.PastPOST
