@@ -70,3 +70,21 @@ func TestARerunCorrectsTheFlagThatANewAPIServerRejects(t *testing.T) {
 		wantRerunToReachReady(l)
 	})
 }
+
+func TestARerunCorrectsTheMirrorOfANewCluster(t *testing.T) {
+	slow(t)
+	t.Parallel()
+
+	const file = "configs/k8s-prod/all/lab.yaml"
+
+	readme := lab.ReadmeCommands(t, "../../README.md", false)
+	taloslab.Run(t, 20*time.Minute, func(l *taloslab.Lab) {
+		prepareRack(l, readme, taloslab.NewKubernetes)
+		enter(l, "sed -i s/:5000/:5009/ "+file)
+		l.SetKeys("provision.yaml", "budgets: {installTimeout: 40s, readyTimeout: 40s}\n")
+		wantOutput(t, l, installProd, 1, "registry.k8s.io/etcd", "connection refused")
+
+		enter(l, "sed -i s/:5009/:5000/ "+file)
+		wantRerunToReachReady(l)
+	})
+}

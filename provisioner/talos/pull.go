@@ -78,13 +78,22 @@ func (a Admin) readPullError(ctx context.Context, host, image string) (cause str
 
 // readRetriedError returns the line as Talos has logged it, so it may quote the config (I9).
 func readRetriedError(ctx context.Context, c *session, host, image string) (last string, err error) {
-	err = readDmesg(ctx, c, host, func(piece string) {
-		for line := range strings.Lines(piece) {
+	search := func(log string) {
+		for line := range strings.Lines(log) {
 			if _, logged, retries := strings.Cut(line, "retrying error: "); retries && strings.Contains(logged, image) {
 				last = strings.TrimSpace(logged)
 			}
 		}
-	})
+	}
+
+	err = readDmesg(ctx, c, host, search)
+	if last != "" {
+		return last, err
+	}
+
+	// A container has no kernel log of its own, and a busy kernel overwrites its ring.
+	log, err := readLog(ctx, c, "machined", -1)
+	search(log)
 
 	return last, err
 }
