@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -285,7 +286,35 @@ func TestI21ACorrectedManifestReachesAClusterThatHasNeverBeenReady(t *testing.T)
 	})
 
 	put(t, s.Fleet, "p.yaml", inlineValues("right", "cni"))
+	install("accepted its changed machine config")
 	install("applied its corrected manifests")
 	s.wantValue("cni", "right")
 	s.wantPending()
+}
+
+func TestAControlPlaneThatLosesItsDiskBeforeTheBootstrapIsReinstalledByThePrintedCommand(t *testing.T) {
+	t.Parallel()
+
+	s := upgradeSite{t, newClusters(t, nil, fleet.Cluster{Name: "prod", ControlPlanes: 3})}
+	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
+	s.provision("install", "--yes", "--until", "installed").says(t, exitDone)
+
+	if err := s.machine("node-02").Undergo(t.Context(), fleet.DiskSwap); err != nil {
+		t.Fatal(err)
+	}
+
+	s.provision("bmc", "power", "on", "--node", "node-02", "--yes").says(t, exitDone)
+
+	run := startProcessOn(t, s.Fleet, "prod")
+	run.await("that node-02 is held", func(e store.Event) bool { return e.Node == "node-02" && e.State == string(install.Held) })
+
+	if err := run.cmd.Process.Signal(syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+
+	run.end()
+
+	health := s.provision("cluster", "health")
+	s.runQuoted(health.out+health.err, "--accept-data-loss", "--yes").says(t, exitDone)
+	s.provision("cluster", "health").says(t, exitDone)
 }

@@ -63,6 +63,14 @@ func (pl *planner) foreseeBootstrap(ctx context.Context, observer *observation.O
 	}
 	empty := map[string]bool{}
 	for _, p := range plan.Nodes {
+		// A correction takes a node back to Configured, with the etcd that it has.
+		mayBeMember := p.Action == ActionResume && State(p.record.State) == Configured && p.config.ControlPlane()
+		if mayBeMember {
+			if member, _ := pl.env.askEtcd(ctx, observer, p.node); member {
+				return false, false
+			}
+		}
+
 		empty[p.Node] = p.startsEmpty()
 	}
 	certain = true

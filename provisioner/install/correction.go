@@ -184,7 +184,7 @@ func findCorrectionObstacle(p PlanNode, found drift.Node) string {
 	case found.NewHost != "":
 		return "its address changes to " + found.NewHost
 	case running.Kubernetes.Registered && len(found.Breaks()) > 0:
-		return "it has joined Kubernetes with another " + strings.Join(found.Breaks(), " and ")
+		return "it has joined Kubernetes, which depends on the old value (" + strings.Join(found.Breaks(), ", ") + ")"
 	case runsFromDisk(running):
 		return ""
 	case !keepsDisk: // only maintenance mode has the checks before a disk is written

@@ -98,6 +98,11 @@ func (f Facts) hasNeverWorked(n web.NodeStatus) bool {
 	return isFailingAndOn && n.Health.Machine.NeverReady && (f.findFailure(n.Node).Name != "" || f.awaitsBootstrap())
 }
 
+// isHeldAsInstalled reports whether an installation has refused to boot a node again, so that it cannot bring that further.
+func (f Facts) isHeldAsInstalled(node string) bool {
+	return install.Cause(f.findFailure(node).Cause) == install.CauseConfigured && !f.isBusy()
+}
+
 func (f Facts) awaitsBootstrap() bool {
 	hasServed := func(n web.NodeStatus) bool {
 		return n.Health.Member && n.Health.Machine.ControlPlane && !n.Health.Machine.NeverReady

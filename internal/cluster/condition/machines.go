@@ -46,6 +46,9 @@ func (f Facts) describeMachines() diagnosis.Facts {
 		if status.Health.Restoring || f.hasNeverWorked(status) && !isInFirmware(status.Health) {
 			n.Job = diagnosis.Owns
 		}
+		if n.Reach == diagnosis.Silent && n.NeverReady && f.isHeldAsInstalled(n.Name) {
+			n.Job = min(n.Job, diagnosis.Needs)
+		}
 
 		facts.Nodes = append(facts.Nodes, n)
 	}

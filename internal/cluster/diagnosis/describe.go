@@ -56,7 +56,7 @@ func (e examination) describe(cause Cause, nodes []Node) Diagnosis {
 
 // describeEffects says what the nodes mean for etcd and for the open job.
 func (e examination) describeEffects(nodes []Node) (sentences []string) {
-	if slices.ContainsFunc(nodes, Node.isMissingMember) && nodes[0].Reach != Isolated {
+	if slices.ContainsFunc(nodes, Node.isMissingMember) && nodes[0].Reach != Isolated && !e.awaitsBootstrap() {
 		text := fmt.Sprintf("etcd has %d of %d members", e.planes.all-e.planes.down, e.planes.all)
 		if e.Quorum == QuorumLost {
 			text += ", and no quorum"

@@ -3,6 +3,7 @@
 package diagnosis
 
 import (
+	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/machinestatus"
@@ -141,6 +142,15 @@ func (n Node) isDown() bool {
 }
 
 func (n Node) isMissingMember() bool { return n.ControlPlane && n.isDown() && n.StaleEtcd == "" }
+
+// awaitsBootstrap reports whether the state has installed every control plane, and has never seen their etcd.
+func (f Facts) awaitsBootstrap() bool {
+	hasServed := func(n Node) bool { return n.ControlPlane && !n.NeverReady }
+
+	isNew := f.countControlPlanes().all > 0 && !slices.ContainsFunc(f.Nodes, hasServed)
+
+	return isNew && !f.HadEtcd && f.Quorum != QuorumHeld
+}
 
 // controlPlanes counts the members of etcd. A machine that has missed a restore is none.
 type controlPlanes struct {

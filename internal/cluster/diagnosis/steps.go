@@ -83,6 +83,15 @@ func offerBootMenu(nodes []Node) []advice.Step {
 }
 
 func (e examination) offerReinstall(nodes []Node) []advice.Step {
+	if e.awaitsBootstrap() {
+		return offer(nodes, Node.canBoot, "has lost its system disk", func(n Node) advice.Step {
+			// A silent control plane cannot show that it has no etcd data.
+			step := advice.Install.Of(e.Cluster).With("--reinstall", n.Name, "--accept-data-loss").Run()
+
+			return step.Noting("only if nobody has bootstrapped the cluster by other means")
+		})
+	}
+
 	accepts := func(n Node) bool { return e.acceptsReinstall(n) && !n.Heartbeat }
 
 	return offer(nodes, accepts, "has lost its system disk", func(n Node) advice.Step { return e.reinstall([]Node{n}) })
@@ -97,10 +106,8 @@ func (e examination) offerDeadRemoval(nodes []Node) []advice.Step {
 		})
 	}
 
-	if e.Quorum == QuorumLost {
-		hasServed := func(n Node) bool { return n.isMissingMember() && (e.HadEtcd || !n.NeverReady) }
-
-		return offer(nodes, hasServed, "is lost for good, and with it the quorum", func(Node) advice.Step { return adviseRestore() })
+	if e.Quorum == QuorumLost && !e.awaitsBootstrap() {
+		return offer(nodes, Node.isMissingMember, "is lost for good, and with it the quorum", func(Node) advice.Step { return adviseRestore() })
 	}
 
 	return offer(nodes, e.acceptsDeadRemoval, "will not come back", func(n Node) advice.Step {
