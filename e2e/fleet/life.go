@@ -126,6 +126,9 @@ func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bo
 	if m.kernel.pass(ctx, m.fleet.config.Delays.KernelTime.Draw(delays)) != nil {
 		return false
 	}
+	if booted.Source == "disk" && m.diskBoot.pass(ctx, 0) != nil {
+		return false
+	}
 	if booted.Source == "disk" && !m.choosesTalosDisk() {
 		m.runsOther.Store(true) // it answers nobody
 		return false

@@ -15,6 +15,9 @@ func (m *Machine) PausePOST() (resume func()) { return m.post.pause() }
 // PauseKernel does the same between the start of the kernel and the start of the Talos API.
 func (m *Machine) PauseKernel() (resume func()) { return m.kernel.pause() }
 
+// PauseDiskBoot is PauseKernel for the boots from its disk.
+func (m *Machine) PauseDiskBoot() (resume func()) { return m.diskBoot.pause() }
+
 // PauseEtcdPull keeps the image of etcd from arriving. Meanwhile the service is Preparing, whether
 // it has data, was told to bootstrap, or neither.
 func (m *Machine) PauseEtcdPull() (resume func()) { return m.etcdPull.pause() }

@@ -123,6 +123,10 @@ var knownDays = map[string]story{
 		{kind: addNode, nodes: []string{spare}, until: atBoot, pauseAt: spare},
 		{kind: haltInPOST, nodes: []string{spare}},
 	}},
+	"the site loses its power before a new node has booted its disk": {events: []event{
+		{kind: addNode, nodes: []string{spare}, until: atInstalledBoot, pauseAt: spare},
+		{kind: siteOutage},
+	}},
 	"a data volume fails during a reboot": {events: []event{
 		{kind: reboot, until: atBoot, pauseAt: "node-05"},
 		{kind: failedVolume, nodes: []string{"node-05"}},

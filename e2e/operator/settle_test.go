@@ -182,6 +182,12 @@ func (p *pause) arm(w *world, e event) {
 		p.reached = func() bool { return p.endEarlier == nil && m.Powered() && m.Runs() == fleet.NoSystem }
 		p.end = m.PausePOST()
 
+	case atInstalledBoot:
+		m := w.machine(e.pauseAt)
+
+		p.reached = func() bool { return p.endEarlier == nil && m.Disk.State().Version != "" && m.Runs() == fleet.NoSystem }
+		p.end = m.PauseDiskBoot()
+
 	case atRest, afterStep:
 	}
 }

@@ -50,6 +50,8 @@ const (
 	// atTurn and atBoot are in the middle of a job: before a node is cordoned, and while it boots. They are like atRest if no job gets there.
 	atTurn moment = "the turn of"
 	atBoot moment = "the boot of"
+	// atInstalledBoot is the first boot of a node from its new installation. Only the known days have it.
+	atInstalledBoot moment = "the installed boot of"
 	// atRest is when the fleet and the daemon have settled, and the operator has not reacted yet.
 	atRest moment = "rest"
 	// afterStep is after the operator's first reaction.
