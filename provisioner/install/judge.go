@@ -221,7 +221,7 @@ func (pl *planner) judgeMaintenance(p PlanNode, m *observation.Machine, request 
 	p.state, p.hardware, p.talosFacts = Maintenance, hardwareOf(m.Probe, m.Record.Hardware, m.Known.HasBeenInstalled()), m.Probe.Facts
 	reason := "already in maintenance mode at " + p.host + ", confirmed by its identity"
 	if !p.Until.Installs() {
-		if left := preflight.Losses(m, preflight.Sweep); p.Reinstall && len(left) > 0 {
+		if left := preflight.Losses(withoutInstaller(m), preflight.Sweep); p.Reinstall && m.TalosDisk() == "" && len(left) > 0 {
 			f := held(CauseVolumes, "it is in maintenance mode, and still has old system volumes: %s", strings.Join(describeLosses(left), "; "))
 			f.Hint = "wipe them with `talosctl wipe disk`, or pass it to --reinstall in a run that gives it its machine config"
 			return p.refuse(f)

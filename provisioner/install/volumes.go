@@ -58,9 +58,18 @@ func (dp *diskPreparation) prepareDisks(ctx context.Context) (replaces string, e
 			replaces = ", and replaces " + strings.Join(describeLosses(losses), "; ")
 		}
 	} else {
-		m.SystemDisk = "" // no installer overwrites the install disk, so its old system volumes are swept too
+		m = withoutInstaller(m)
 	}
 	return replaces, dp.sweep(ctx, m)
+}
+
+// withoutInstaller is for a run that ends in maintenance mode. Nothing overwrites the install disk then, so the old system
+// volumes on it are left over too.
+func withoutInstaller(m *observation.Machine) *observation.Machine {
+	left := *m
+	left.SystemDisk = ""
+
+	return &left
 }
 
 // replaced returns the disks with content that the installation of a machine in maintenance overwrites.
