@@ -87,11 +87,11 @@ func readRetriedError(ctx context.Context, c *session, host, image string) (last
 	}
 
 	err = readDmesg(ctx, c, host, search)
-	if last != "" {
-		return last, err
+	if err == nil {
+		return last, nil
 	}
 
-	// A container has no kernel log of its own, and a busy kernel overwrites its ring.
+	// A container has no kernel log. This one also has a line for each call of the API, and so forgets the error soon.
 	log, err := readLog(ctx, c, "machined", -1)
 	search(log)
 
