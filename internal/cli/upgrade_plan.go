@@ -89,7 +89,7 @@ func planNotes(plan upgrade.Plan) []string {
 	if plan.Withdrawn != "" {
 		notes = append(notes, "No further node will start: "+plan.Withdrawn+".")
 	}
-	if plan.Replaces != "" && len(plan.Blocked()) == 0 {
+	if plan.Replaces != "" && plan.Repairs() && len(plan.Blocked()) == 0 {
 		notes = append(notes, "The unfinished upgrade "+plan.Replaces+" is given up first.")
 	}
 	if plan.Reboots > 0 {

@@ -92,6 +92,11 @@ func repairAlone(cluster string, m Machine) string {
 
 // allowRepairs turns the findings about health into notes if the plan begins with a repair. Otherwise it says how to ask for one.
 func (p planner) allowRepairs(plan *Plan) {
+	for i, n := range plan.Nodes {
+		if n.machine.recovers && n.Action == ActionHold { // the note would promise a network boot
+			plan.Nodes[i].Findings = slices.DeleteFunc(n.Findings, func(f Finding) bool { return f.Code == CodeRepair })
+		}
+	}
 	repaired := plan.repaired()
 	if len(repaired) == 0 {
 		for _, n := range plan.with(ActionUpgrade) {
