@@ -318,3 +318,19 @@ func TestAControlPlaneThatLosesItsDiskBeforeTheBootstrapIsReinstalledByThePrinte
 	s.runQuoted(health.out+health.err, "--accept-data-loss", "--yes").says(t, exitDone)
 	s.provision("cluster", "health").says(t, exitDone)
 }
+
+func TestANewControlPlaneGetsAnotherAddressByThePrintedCommand(t *testing.T) {
+	t.Parallel()
+
+	s := upgradeSite{t, newClusters(t, nil, singleNode)}
+	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
+	s.provision("install", "--yes", "--until", "installed").says(t, exitDone)
+
+	old := s.machine("node-01").IP
+	for _, file := range []string{"nodes/prod/node-01.yaml", "configs/prod/node-01.yaml"} {
+		put(t, s.Fleet, file, strings.ReplaceAll(textOf(t, filepath.Join(folderOf(s.Fleet), file)), old.String(), old.Next().String()))
+	}
+
+	plan := s.provision("plan")
+	s.runQuoted(plan.out+plan.err, "--reinstall", "--yes", "--until", "installed").says(t, exitDone, old.Next().String())
+}

@@ -304,6 +304,10 @@ func (pl *planner) judgeConfigured(p PlanNode, m *observation.Machine) PlanNode 
 	p.talosFacts = running.Facts
 	switch {
 	case m.InOtherCluster(): // it is held, whatever an earlier run has done with it
+	case ours && n.IP != "" && n.IP != m.Host && installingOn(m.Known) != nil && !showsEtcd(running): // `config apply` needs a cluster
+		f := held(CauseConfigured, "it has not joined its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
+		f.Hint = "to install it at that ip, run `" + reinstallCommand(n, Request{}) + "`; or set its ip to " + m.Host
+		return p.refuse(f)
 	case ours && n.IP != "" && n.IP != m.Host:
 		f := held(CauseConfigured, "it is a member of its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
 		f.Hint = "to move it to that ip, as after a swap of its NIC, run " + advice.ConfigApply.Of(n.Cluster, n.Name).Inline() + "; if it has moved on purpose, fix its ip in the inventory"
