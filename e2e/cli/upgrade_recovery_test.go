@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -314,6 +315,43 @@ func TestI19AResumedRecoveryKeepsTheNodeFromTheUpgradeThatHasLostIt(t *testing.T
 
 	if c := shownCondition(t, s.Fleet); c.Status != web.ConditionSuspended || c.Next != "" {
 		t.Errorf("the cluster is %s, and its next command is %q", c.Status, c.Next)
+	}
+}
+
+func TestARecoveryLeavesANodeAloneThatHasBootedItsUpgradeAfterAll(t *testing.T) {
+	t.Parallel()
+
+	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, TimeScale: 0.01})
+	m := s.machine("node-02")
+
+	endPOST := m.PausePOST()
+	s.loseNode("node-02", toAfter...)
+	s.undergo("node-02", fleet.PowerLoss)
+	endPOST()
+
+	endInstaller := m.PauseInstaller()
+	installers := m.Installers()
+	recovery := s.start("--node", "node-02", "--to", before, "--method", "pxe", "--no-drain")
+	s.awaitMachine("the installer of the recovery", func() bool { return m.Installers() > installers })
+
+	if err := recovery.cmd.Process.Signal(syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+
+	recovery.end()
+	s.undergo("node-02", fleet.PowerLoss)
+	endInstaller()
+	s.undergo("node-02", fleet.PowerReturn)
+	s.awaitMachine("the new version", func() bool { return s.running()["node-02"] == after })
+
+	boots := s.boots()
+	s.provision("resume", "--yes").says(t, exitFailed)
+
+	health := s.provision("cluster", "health")
+	s.runQuoted(health.out+health.err, "--abandon").says(t, exitDone)
+
+	if diff := cmp.Diff(boots, s.boots()); diff != "" || m.Disk.State().Version != after {
+		t.Errorf("its disk has %s, and the boots are (-want +got):\n%s", m.Disk.State().Version, diff)
 	}
 }
 

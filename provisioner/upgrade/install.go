@@ -25,6 +25,9 @@ const (
 
 // install lets the node write its new boot assets, unless it has done so. With the legacy API, the node then reboots by itself.
 func install(ctx context.Context, n *node) (transition, error) {
+	if err := n.requireStillLost(ctx); err != nil {
+		return transition{}, err
+	}
 	if n.needsNetBoot() {
 		if free, err := n.isFreeToNetBoot(ctx); err != nil {
 			return transition{}, err

@@ -2,8 +2,10 @@ package upgrade
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -47,6 +49,30 @@ func (r *Runner) findRecoveries(s Survey) {
 		if sameVersion(before.Version, r.o.Target) && before.Schematic != "" && !followsInventory {
 			m.Schematic, m.SchematicContent = before.Schematic, nil
 		}
+	}
+}
+
+// requireStillLost stops a recovery whose node has booted its disk meanwhile, as after a power cut. A recovery has none of the
+// guards for a working node, and an older etcd may not open the data of a newer one.
+func (n *node) requireStillLost(ctx context.Context) error {
+	if !n.record.Recovers {
+		return nil
+	}
+
+	seen := n.r.inspect(ctx, n.record.Host)
+	runsOther := seen.Version != "" && !sameVersion(seen.Version, n.record.Target)
+	runsFromDisk := seen.Cmdline != "" && boots.Describe(seen, nil).Source == record.FromDisk
+
+	if isBack := runsOther || (runsFromDisk && n.needsNetBoot()); !seen.Reached || !isBack {
+		return nil
+	}
+
+	abandon := advice.Resume.Of(n.r.o.Cluster).With("--abandon", n.r.currentRun().ID)
+
+	return &failure{
+		verdict: VerdictNetBoot,
+		err:     fmt.Errorf("it runs Talos %s from its disk, so it needs no recovery, and was left alone", seen.Version),
+		hint:    advice.Text("end the recovery with " + abandon.Inline()),
 	}
 }
 

@@ -62,7 +62,7 @@ func failedRollout(f Facts) (found []web.Blocker) {
 		}
 		b := f.describeFailure(n)
 		if f.Rollout.IsStopped() {
-			b = f.offerGivingUp(b)
+			b = f.endNeedlessRecovery(f.offerGivingUp(b))
 		}
 		found = append(found, b)
 	}
@@ -190,7 +190,24 @@ func stoppedRollout(f Facts) []web.Blocker {
 		b.Step.Text = withdrawnHint
 		b.Instead = nil
 	}
-	return []web.Blocker{f.offerGivingUp(b)}
+	return []web.Blocker{f.endNeedlessRecovery(f.offerGivingUp(b))}
+}
+
+// endNeedlessRecovery is for a node that has booted its upgrade after all. The recovery would refuse it.
+func (f Facts) endNeedlessRecovery(b web.Blocker) web.Blocker {
+	for _, n := range f.Rollout.Nodes {
+		runs := f.findHealth(n.Node).TalosVersion
+		isBack := runs != "" && runs != n.Target && f.findHealth(n.Node).Checked.After(n.Since)
+
+		if n.Recovers && n.State != string(upgrade.Upgraded) && isBack {
+			b.Detail = ""
+			b.Evidence = []string{n.Node + " has booted Talos " + runs + " after all, and needs no recovery."}
+			b.Step = advice.Resume.Of(f.Cluster).With("--abandon", b.Run).Run()
+			b.Instead = nil
+		}
+	}
+
+	return b
 }
 
 // suspensions leaves out those that the blocker of a rollout describes.
