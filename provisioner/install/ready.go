@@ -23,10 +23,13 @@ type join struct {
 
 	// obstacle says why the node was not Ready when it was last asked.
 	obstacle string
+	// began is when this process has started to wait. Without one, nobody bootstraps etcd.
+	began time.Time
 }
 
 // awaitService only lets a node that was drained become Ready when its workloads are back (I27).
 func (jn *join) awaitService(ctx context.Context) (transition, error) {
+	jn.began = time.Now()
 	next, err := jn.awaitReady(ctx)
 
 	mayBeDrained := jn.guards.works || jn.node.snapshot().Reinstall
@@ -53,7 +56,7 @@ func (jn *join) awaitReady(ctx context.Context) (transition, error) {
 func (jn *join) readyTimeLeft() time.Duration {
 	n := jn.node
 
-	since := latest(n.snapshot().Since, n.run.steps.lastWork())
+	since := latest(n.snapshot().Since, jn.began, n.run.steps.lastWork())
 	if waited := n.run.waitedForPerson.Load(); waited != nil {
 		since = latest(since, *waited)
 	}

@@ -209,3 +209,20 @@ func TestWhatAnInstalledNodeWaitsForIsToldOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestI8TheTimeWithoutAProcessDoesNotCountAgainstReadiness(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		_, n, _ := inLife(t, &site{}, Installed, stepNone)
+		n.env.opts.PollInterval = time.Minute
+		n.record.Since = time.Now().Add(-24 * time.Hour)
+
+		began := time.Now()
+		_, err := n.join.awaitService(t.Context())
+
+		if waited := time.Since(began); err == nil || waited != n.env.budgets().ReadyTimeout {
+			t.Errorf("after %s, it has ended with %v", waited, err)
+		}
+	})
+}
