@@ -83,6 +83,20 @@ func (f *Fleet) cluster(name string) (nodes []inventory.Node) {
 	return nodes
 }
 
+// findFirstOf copies only one node of a cluster, because a plan asks for each machine.
+func (f *Fleet) findFirstOf(cluster string) (inventory.Node, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	for i := range f.nodes {
+		if f.nodes[i].Cluster == cluster {
+			return f.nodes[i], true
+		}
+	}
+
+	return inventory.Node{}, false
+}
+
 // firstOfEachCluster returns one node for each cluster.
 func (f *Fleet) firstOfEachCluster() (nodes []inventory.Node) {
 	f.mu.Lock()

@@ -43,8 +43,8 @@ func (o *Observer) findMembership(ctx context.Context, m *Machine, t Target) Mem
 	}
 
 	hasMoved := m.Known.Cluster != m.Node.Cluster && m.Known.Removed.IsZero()
-	if former := o.Fleet.cluster(m.Known.Cluster); hasMoved && len(former) > 0 {
-		if found := o.findListing(ctx, m, former[0], m.Known.Node); found.Cluster != "" {
+	if former, exists := o.Fleet.findFirstOf(m.Known.Cluster); hasMoved && exists {
+		if found := o.findListing(ctx, m, former, m.Known.Node); found.Cluster != "" {
 			return found
 		}
 	}
