@@ -114,6 +114,21 @@ type systemDocument struct {
 		Object link `json:"SettingsObject"`
 	}] `json:"@Redfish.Settings"`
 	Oem json.RawMessage `json:"Oem"`
+
+	// fields is raw by its keys, once descend has needed them.
+	fields map[string]json.RawMessage
+}
+
+// descend parses the document only once, because an examination reads several of its parts.
+func (d *systemDocument) descend(keys ...string) json.RawMessage {
+	if len(keys) == 0 {
+		return d.raw
+	}
+	if d.fields == nil {
+		_ = json.Unmarshal(d.raw, &d.fields) // readSystem has parsed it
+	}
+
+	return descend(d.fields[keys[0]], keys[1:]...)
 }
 
 // id returns the name of the system for people.

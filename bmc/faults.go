@@ -15,7 +15,7 @@ import (
 
 // readFaults costs no request while the system is OK. Healthy machines often have a warning further down, such as an uncabled port.
 func (e *examination) readFaults(ctx context.Context) bool {
-	health := readHealth(e.sys.raw)
+	health := e.readSystemHealth()
 	if !isFaulty(health) {
 		return health != ""
 	}
@@ -138,7 +138,7 @@ func (r *hardwareReader) readOtherParts(ctx context.Context, e *examination) {
 		{"DIMM", "MemorySummary", "Memory"},
 		{"processor", "ProcessorSummary", "Processors"},
 	} {
-		if readHealth(descend(e.sys.raw, group.summary)) != bmcreport.OK {
+		if readHealth(e.sys.descend(group.summary)) != bmcreport.OK {
 			r.noteMembers(ctx, group.kind, linkAt(e.sys.raw, group.collection))
 		}
 	}
@@ -185,8 +185,8 @@ func (r *hardwareReader) noteMembers(ctx context.Context, kind, collection strin
 
 // concludeFaults adds what the system document itself says, so that a system that is not OK always has a fault.
 func (r *hardwareReader) concludeFaults(e *examination) {
-	if health := readHealth(e.sys.raw); isFaulty(health) {
-		for _, condition := range *schema[list[json.RawMessage]](descend(e.sys.raw, "Status", "Conditions")) {
+	if health := e.readSystemHealth(); isFaulty(health) {
+		for _, condition := range *schema[list[json.RawMessage]](e.sys.descend("Status", "Conditions")) {
 			r.addFault(normalizeHealth(lookup(condition, "Severity")), "", cmp.Or(lookup(condition, "Message"), lookup(condition, "MessageId")))
 		}
 
@@ -209,7 +209,7 @@ func (r *hardwareReader) noteSubsystems(e *examination) {
 		return
 	}
 
-	all := descend(e.sys.raw, rollups.in...)
+	all := e.sys.descend(rollups.in...)
 	for _, key := range slices.Sorted(slices.Values(keysOf(all))) {
 		name, isRollup := strings.CutSuffix(key, rollups.suffix)
 		if isRollup && !slices.Contains(rollups.ignored, name) {
@@ -217,4 +217,8 @@ func (r *hardwareReader) noteSubsystems(e *examination) {
 			r.addFault(health, fmt.Sprintf("the subsystem %s", name), "")
 		}
 	}
+}
+
+func (e *examination) readSystemHealth() string {
+	return healthOf(*schema[schemas.Status](e.sys.descend("Status")))
 }

@@ -30,7 +30,7 @@ func (e *examination) readBootOrder(ctx context.Context) bool {
 
 // findFirstBootOption stops reading once the options that it has decide the answer.
 func (e *examination) findFirstBootOption(ctx context.Context) string {
-	order := *schema[list[text]](descend(e.sys.raw, "Boot", "BootOrder"))
+	order := *schema[list[text]](e.sys.descend("Boot", "BootOrder"))
 	if len(order) == 0 {
 		return ""
 	}
