@@ -304,14 +304,8 @@ func (pl *planner) judgeConfigured(p PlanNode, m *observation.Machine) PlanNode 
 	p.talosFacts = running.Facts
 	switch {
 	case m.InOtherCluster(): // it is held, whatever an earlier run has done with it
-	case ours && n.IP != "" && n.IP != m.Host && installingOn(m.Known) != nil && !showsEtcd(running): // `config apply` needs a cluster
-		f := held(CauseConfigured, "it has not joined its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
-		f.Hint = "to install it at that ip, run `" + reinstallCommand(n, Request{}) + "`; or set its ip to " + m.Host
-		return p.refuse(f)
 	case ours && n.IP != "" && n.IP != m.Host:
-		f := held(CauseConfigured, "it is a member of its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
-		f.Hint = "to move it to that ip, as after a swap of its NIC, run " + advice.ConfigApply.Of(n.Cluster, n.Name).Inline() + "; if it has moved on purpose, fix its ip in the inventory"
-		return p.refuse(f)
+		return p.refuse(holdAtOtherAddress(n, m))
 	case ours && p.Until.needsAccess() && (!stageInstalled[running.Stage] || !running.Install.Done()):
 		p.state = Configured
 		return p.decide(ActionFollow, fmt.Sprintf("has this cluster's config and is in stage %q at %s", running.Stage, p.host))
@@ -327,6 +321,21 @@ func (pl *planner) judgeConfigured(p PlanNode, m *observation.Machine) PlanNode 
 		return p.decide(ActionSkip, fmt.Sprintf("run %s brought it up, and it has been configured since", m.Record.Run))
 	}
 	return p.permitted(m, preflight.Install, preflight.Consent{})
+}
+
+// holdAtOtherAddress is for a node that has its cluster's config, and does not run at its ip.
+func holdAtOtherAddress(n inventory.Node, m *observation.Machine) *Failure {
+	if installingOn(m.Known) != nil && !showsEtcd(m.Running) { // `config apply` needs a cluster
+		f := held(CauseConfigured, "it has not joined its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
+		f.Hint = "to install it at that ip, run `" + reinstallCommand(n, Request{}) + "`; or set its ip to " + m.Host
+
+		return f
+	}
+
+	f := held(CauseConfigured, "it is a member of its cluster, and runs at %s and not at its ip %s", m.Host, n.IP)
+	f.Hint = "to move it to that ip, as after a swap of its NIC, run " + advice.ConfigApply.Of(n.Cluster, n.Name).Inline() + "; if it has moved on purpose, fix its ip in the inventory"
+
+	return f
 }
 
 // consentOf returns what a request allows for a node.
