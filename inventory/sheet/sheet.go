@@ -40,6 +40,8 @@ type Options struct {
 const (
 	// MaxBytes limits the size of a table. This is enough for about 50,000 machines.
 	MaxBytes = 8 << 20
+	// maxRows is half of the files that an inventory may have. Short rows reach it long before MaxBytes.
+	maxRows = 50_000
 	// headingWithin is how many rows are searched for the headings, because there may be titles
 	// above them.
 	headingWithin = 20
@@ -70,6 +72,9 @@ func (o Options) Read(raw []byte) (Table, error) {
 	for _, r := range rows[1:] {
 		if err := t.add(r, columns, o); err != nil {
 			return Table{}, err
+		}
+		if len(t.Rows) > maxRows {
+			return Table{}, fmt.Errorf("line %d: it has more than %d machines, which is the limit: split it", r.line, maxRows)
 		}
 	}
 	switch {

@@ -60,7 +60,8 @@ func TestWhatCannotBeMeantIsToldByItsLine(t *testing.T) {
 		"colour,size\nred,2\n":                                        "known headings",
 		"name,serial\n":                                               "no machines",
 		"":                                                            "known headings",
-		strings.Repeat("x", MaxBytes+1):                               "split it",
+		"name,serial\n" + strings.Repeat("a,b\n", maxRows+9): "line 50002",
+		strings.Repeat("x", MaxBytes+1):                      "split it",
 	} {
 		if _, err := Read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.30q: error %v, want %q", text, err, want)

@@ -23,6 +23,7 @@ var limits = []struct {
 	{"internal/input/limits.go", "maxInventory", size},
 	{"inventory/hostlist.go", "maxHosts", number},
 	{"inventory/sheet/sheet.go", "MaxBytes", size},
+	{"inventory/sheet/sheet.go", "maxRows", number},
 	{"inventory/source/digest.go", "maxEntries", number},
 	{"inventory/source/source.go", "DefaultMaxBytesOfFolder", size},
 	{"inventory/source/source.go", "DefaultMaxBytes", size},
