@@ -199,11 +199,23 @@ func checkBackupStorage(ctx context.Context, c *settings.File, clusters []string
 			finding.Result, finding.Message = doctor.Fail, err.Error()
 			finding.Hint = "until this is fixed, backups fail and rollouts are refused; see " + wording.ManualURL("backups.md#storage")
 			return append(found, finding)
+		case location != "" && keepsBackupsLocally(c):
+			finding.Result = doctor.Fail
+			finding.Message = "only this controller has these snapshots, and a pod loses them when it is replaced"
+			finding.Hint = "set backup.s3, or set backup.folder to a volume that all controllers share"
+			return append(found, finding)
 		case location != "":
 			found = append(found, finding)
 		}
 	}
 	return found
+}
+
+// keepsBackupsLocally reports whether the snapshots go to the directory that a controller with its state in etcd may lose.
+func keepsBackupsLocally(c *settings.File) bool {
+	hasStorage := c.Backup.Folder != "" || c.Backup.S3.Bucket != ""
+
+	return c.SharesState() && c.Backup.Enabled() && !hasStorage
 }
 
 // examineConfigs makes the check of the machine configs with which a run begins, and shows its first error.

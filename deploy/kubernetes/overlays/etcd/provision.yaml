@@ -5,6 +5,10 @@ etcd:
   caFile: /run/secrets/etcd/ca.crt
   certFile: /run/secrets/etcd/tls.crt
   keyFile: /run/secrets/etcd/tls.key
+# These pods have no lasting volume, so etcd backups need a bucket:
+# backup:
+#   recipients: [age1…]
+#   s3: {endpoint: https://s3.example.com, bucket: etcd-backups}
 site: main
 network: {interface: eth1}
 dhcp:
