@@ -70,7 +70,7 @@ func portRange(text string) [2]int {
 // admits reports whether a connection to a port passes, if its source matches the rules that match says.
 func (f firewall) admits(port int, match func(firewallRule) bool) bool {
 	for _, rule := range f.rules {
-		if slices.ContainsFunc(rule.ports, func(r [2]int) bool { return r[0] <= port && port <= r[1] }) && match(rule) == f.blocks {
+		if rule.names(port) && match(rule) == f.blocks {
 			return f.blocks
 		}
 	}
@@ -86,6 +86,21 @@ func (f firewall) admitsFrom(port int, source netip.Addr) bool {
 	return f.admits(port, func(rule firewallRule) bool {
 		return slices.ContainsFunc(rule.subnets, has) && !slices.ContainsFunc(rule.except, has)
 	})
+}
+
+// RestrictsPort reports whether a firewall rule names a TCP port, and keeps some address from it. A port that only the default
+// action closes may have been forgotten.
+func (c Config) RestrictsPort(port int) bool {
+	f := c.of().facts.late.firewall
+	admitsAll := func(rule firewallRule) bool {
+		return len(rule.except) == 0 && slices.ContainsFunc(rule.subnets, func(p netip.Prefix) bool { return p.Bits() == 0 })
+	}
+
+	return slices.ContainsFunc(f.rules, func(rule firewallRule) bool { return rule.names(port) }) && !f.admits(port, admitsAll)
+}
+
+func (r firewallRule) names(port int) bool {
+	return slices.ContainsFunc(r.ports, func(ports [2]int) bool { return ports[0] <= port && port <= ports[1] })
 }
 
 // firewall cannot tell whether a subnet contains the controller, because validation runs on any host.

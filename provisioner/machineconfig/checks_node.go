@@ -80,7 +80,7 @@ func (k *checker) checkLabelFlag() {
 // changedTaints only concerns a node that has joined.
 func (k *checker) changedTaints(running Config) {
 	if k.MachineType() == "worker" && k.of().facts.late.node.taints != running.of().facts.late.node.taints {
-		k.warn(inventory.RuleConfigRestricted, "make the same change with `kubectl taint node` first",
+		k.warn(inventory.RuleConfigRestricted, "give its workloads their tolerations, and then make the same change with `kubectl taint node`",
 			"changes its taints, which NodeRestriction does not let a worker do after it has joined")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	effective "github.com/talos-provision/provision/internal/config/canonical"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/config/scheduling"
 )
 
 // Key is a key that differs between two configs. It has no value, because any value may be secret (I9).
@@ -62,6 +63,11 @@ type Drift struct {
 	// Live has only those changes of Whole that need no reboot. It is empty if there are none, or if they
 	// make no valid config without the others.
 	Live Config
+	// MTUReset is the running config with the default for each MTU that Whole no longer states, and that Talos would keep.
+	// A node gets it before Live. It is empty if there is no such MTU.
+	MTUReset Config
+	// NodeChange has the labels and taints of both configs.
+	NodeChange scheduling.Change
 	// Observers has the paths of the keys by what shows that they work. A key that the node ignores has none.
 	Observers map[Observer][]string
 	// Quick is true if there are keys, and none of them restarts anything, touches the network or needs a reboot.
@@ -209,6 +215,10 @@ func (d *Drift) judge(before, after tree) (err error) {
 	}
 	if d.Holdings != nil && c.changesWorkerToken() {
 		return nil
+	}
+	d.NodeChange = scheduling.Change{Before: c.before.readMarks(), After: c.after.readMarks()}
+	if d.MTUReset, err = c.resetMTUs(); err != nil {
+		return err
 	}
 	d.Live, err = c.livePart(before, after, d.compared.written, x)
 	return err

@@ -26,6 +26,8 @@ type rule struct {
 	observer Observer
 	// unverified is true if the observer would also pass a value that does not work.
 	unverified bool
+	// traffic adds ObserveTraffic.
+	traffic bool
 	// quick is true if the change restarts nothing, and leaves the network alone.
 	quick bool
 	// needs is what a person must do first.
@@ -149,6 +151,9 @@ func (v *verdict) add(r rule, p place) {
 	other := verdict{effect: r.effect, needs: r.needs, restarts: r.restarts, observers: []Observer{r.observer}, slow: !r.quick}
 	if r.unverified {
 		other.observers = append(other.observers, NotVerified)
+	}
+	if r.traffic {
+		other.observers = append(other.observers, ObserveTraffic)
 	}
 	if r.effect == EffectReboot {
 		other.staged = &p

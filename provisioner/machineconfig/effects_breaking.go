@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/config/scheduling"
 )
 
 // breakage is something that the running cluster depends on.
@@ -31,13 +33,14 @@ var (
 	breaksKubePrism  = &breakage{name: "kubeprism", harm: "kube-proxy, the CNI and other pods that use KubePrism lose the Kubernetes API at its old port", rendered: true}
 	breaksHostDNS    = &breakage{name: "host-dns", harm: "running CoreDNS pods lose their upstream, and resolve no external names until they are recreated"}
 	breaksTrust      = &breakage{name: "trust", harm: "clients, tokens or Secrets of a CA or key stop working, or a rotation that the inventory does not have is undone"}
+	breaksScheduling = &breakage{name: scheduling.Breaking, harm: "a label or taint changes, and no node matches some workload any more"}
 	breaksRole       = &breakage{name: "role", harm: "a control plane cannot become a worker in place, nor the reverse", forbidden: true}
 	breaksSecrets    = &breakage{name: "secrets", harm: "the node would leave its cluster, or lose access to the cluster's data", forbidden: true}
 	breaksEncryption = &breakage{name: "encryption", harm: "Talos could not open the system volume", forbidden: true}
 
 	breakages = []*breakage{
 		breaksEndpoint, breaksIssuer, breaksSubnets, breaksDomain, breaksHostname, breaksVolumes, breaksKubePrism, breaksHostDNS, breaksTrust,
-		breaksRole, breaksSecrets, breaksEncryption,
+		breaksScheduling, breaksRole, breaksSecrets, breaksEncryption,
 	}
 )
 

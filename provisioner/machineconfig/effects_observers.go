@@ -9,6 +9,7 @@ const (
 	ObserveStaticPods   Observer = "static pods"
 	ObserveNodeObject   Observer = "Node object"
 	ObserveAddresses    Observer = "addresses"
+	ObserveTraffic      Observer = "traffic"
 	ObserveVolumes      Observer = "volumes"
 	ObserveKubelet      Observer = "kubelet"
 	ObservePull         Observer = "image pull"
@@ -26,10 +27,11 @@ type observerCheck struct {
 }
 
 var observerChecks = []observerCheck{
-	{ObserveKernelParams, "`KernelParamStatus` has each value."},
+	{ObserveKernelParams, "`KernelParamStatus` has each value, and the kernel still has each switch below `net`."},
 	{ObserveStaticPods, "Each changed static pod is replaced and ready."},
 	{ObserveNodeObject, "The Node has the labels and taints."},
 	{ObserveAddresses, "Each new address is assigned. The node accepts new connections and stays Ready."},
+	{ObserveTraffic, "Other nodes still get full-size packets through on new connections, and this host still reaches the NodePorts and host ports in use."},
 	{ObserveVolumes, "No new or changed volume has failed, and a new user volume becomes ready."},
 	{ObserveKubelet, "The kubelet is healthy, and the API server still reaches its API."},
 	{ObservePull, "The node pulls an image from each registry that it could pull from before."},

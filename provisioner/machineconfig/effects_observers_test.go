@@ -16,6 +16,7 @@ func TestAKeyHasTheObserversOfAllRowsThatItSets(t *testing.T) {
 		"machine: sysctls: {a: b, c: d}": {machineconfig.ObserveKernelParams: {"machine.sysctls.a", "machine.sysctls.c"}},
 		"machine: network: {nameservers: [10.0.0.1], interfaces: [{interface: a}]}": {
 			machineconfig.ObserveResolver: {"machine.network.nameservers"}, machineconfig.ObserveAddresses: {"machine.network.interfaces"},
+			machineconfig.ObserveTraffic: {"machine.network.interfaces"},
 		},
 		"KubeNodeConfig labels: {a: b}, annotations: {a: b}":         {machineconfig.ObserveNodeObject: {"KubeNodeConfig"}, machineconfig.NotVerified: {"KubeNodeConfig"}},
 		"machine: kubelet: {clusterDNS: [192.0.2.10]}":               {machineconfig.ObserveKubelet: {"machine.kubelet.clusterDNS"}},

@@ -51,6 +51,10 @@ func writeLegacyKeys(page *strings.Builder) {
 
 func writeRules(page *strings.Builder, belongs func(rule) bool) {
 	rules := slices.DeleteFunc(slices.Clone(effectTable), func(r rule) bool { return !belongs(r) })
+	if len(rules) == 0 { // only the cluster shows whether a change breaks it
+		return
+	}
+
 	columns := []string{"keys", "when", "note", "source"}
 	if rules[0].breaks == nil {
 		columns = slices.Insert(columns, 2, "observer", "quick")
@@ -71,7 +75,12 @@ func writeRules(page *strings.Builder, belongs func(rule) bool) {
 		when := cmp.Or(r.when, &condition{text: "-"})
 		cells := []string{"`" + strings.ReplaceAll(r.keys, " ", "`, `") + "`", when.text, cmp.Or(r.note, "-"), strings.Join(links, ", ")}
 		if r.breaks == nil {
-			cells = slices.Insert(cells, 2, string(r.observer), map[bool]string{true: "yes", false: "no"}[r.quick])
+			observers := string(r.observer)
+			if r.traffic {
+				observers += ", " + string(ObserveTraffic)
+			}
+
+			cells = slices.Insert(cells, 2, observers, map[bool]string{true: "yes", false: "no"}[r.quick])
 		}
 		writeCells(page, cells)
 	}

@@ -100,22 +100,37 @@ var machineRules = []rule{
 	{keys: "machine.install UnattendedInstallConfig", effect: EffectReinstall, observer: ObservePending, quick: true, source: bootTasks + " runtime/unattended_install.go"},
 }
 
+const keptNote = "The kernel keeps the old value until then."
+
 var networkRules = []rule{
 	{
 		keys:   "machine.network.interfaces LinkConfig BondConfig BridgeConfig VLANConfig VRFConfig VethConfig DummyLinkConfig WireguardConfig",
-		effect: EffectNow, observer: ObserveAddresses,
+		effect: EffectNow, observer: ObserveAddresses, traffic: true,
 		source: "network/link_config.go network/address_config.go network/route_config.go",
+		note:   "Talos would keep an MTU that is removed, so the rollout first sets it to 1500.",
 	},
-	{keys: "LinkAliasConfig EthernetConfig", effect: EffectNow, observer: ObserveAddresses, source: "network/link_alias_config.go network/ethernet_config.go"},
 	{
-		keys: "DHCPv4Config DHCPv6Config Layer2VIPConfig HCloudVIPConfig", effect: EffectNow, observer: ObserveAddresses,
+		keys: "VLANConfig.mtu BridgeConfig.mtu VRFConfig.mtu VethConfig.mtu DummyLinkConfig.mtu WireguardConfig.mtu", when: inheritedMTURemoved,
+		effect: EffectReboot, observer: ObserveBoot, traffic: true, source: "network/link_spec.go", note: keptNote,
+	},
+	{
+		keys: "LinkConfig.multicast BondConfig.multicast BridgeConfig.multicast VLANConfig.multicast BondConfig.hardwareAddr BridgeConfig.hardwareAddr", when: removedFromLink,
+		effect: EffectReboot, observer: ObserveBoot, traffic: true, source: "network/link_spec.go", note: keptNote,
+	},
+	{keys: "EthernetConfig", when: valueRemoved, effect: EffectReboot, observer: ObserveBoot, traffic: true, source: "network/ethernet_spec.go", note: keptNote},
+	{
+		keys: "LinkAliasConfig EthernetConfig", effect: EffectNow, observer: ObserveAddresses, traffic: true,
+		source: "network/link_alias_config.go network/ethernet_config.go",
+	},
+	{
+		keys: "DHCPv4Config DHCPv6Config Layer2VIPConfig HCloudVIPConfig", effect: EffectNow, observer: ObserveAddresses, traffic: true,
 		source: "network/operator_config.go network/operator_vip_config.go",
 	},
 	{
-		keys: "BlackholeRouteConfig RoutingRuleConfig BGPInstanceConfig", effect: EffectNow, observer: NotVerified,
+		keys: "BlackholeRouteConfig RoutingRuleConfig BGPInstanceConfig", effect: EffectNow, observer: NotVerified, traffic: true,
 		source: "network/route_config.go network/routing_rule_config.go network/bgp_instance_config.go",
 	},
-	{keys: "NetworkDefaultActionConfig NetworkRuleConfig", effect: EffectNow, observer: NotVerified, source: "network/nftables_chain_config.go"},
+	{keys: "NetworkDefaultActionConfig NetworkRuleConfig", effect: EffectNow, observer: NotVerified, traffic: true, source: "network/nftables_chain_config.go"},
 	{keys: "HostnameConfig", effect: EffectNow, observer: ObserveAddresses, source: "network/hostname_config.go"},
 	{
 		keys: "ResolverConfig.nameservers ResolverConfig.searchDomains.domains ResolverConfig.hostDNS.forwardKubeDNSToHost",
@@ -137,7 +152,7 @@ var networkRules = []rule{
 		source: "kubespan/config.go k8s/control_plane.go",
 		note:   "KubeSpan changes immediately, but since Talos 1.14 the Flannel manifest contains its MTU.",
 	},
-	{keys: "KubeSpanConfig KubeSpanEndpointsConfig", effect: EffectNow, observer: NotVerified, source: "kubespan/config.go"},
+	{keys: "KubeSpanConfig KubeSpanEndpointsConfig", effect: EffectNow, observer: NotVerified, traffic: true, source: "kubespan/config.go"},
 	{
 		keys: "cluster.discovery DiscoveryIdentityConfig DiscoveryServiceConfig", effect: EffectNow, observer: NotVerified,
 		source: "cluster/config.go",
@@ -196,7 +211,7 @@ var kubernetesRules = []rule{
 	{keys: "KubeNodeConfig.annotations", effect: EffectNow, observer: NotVerified, quick: true, source: "k8s/node_apply.go"},
 	{
 		keys:   "KubeNodeConfig.nodeIP KubeNodeConfig.registerWithFQDN KubeNodeConfig.skipNodeRegistration cluster.externalCloudProvider",
-		effect: EffectNow, observer: ObserveKubelet,
+		effect: EffectNow, observer: ObserveKubelet, traffic: true,
 		source: "k8s/kubelet_spec.go", note: "The kubelet restarts.",
 	},
 	{

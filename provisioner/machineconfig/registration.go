@@ -6,7 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"gopkg.in/yaml.v3"
+
 	effective "github.com/talos-provision/provision/internal/config/canonical"
+	"github.com/talos-provision/provision/internal/config/scheduling"
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/util/wording"
 )
@@ -90,6 +93,19 @@ func (t tree) managedMarks() (marks []Mark) {
 		marks = append(marks, Mark{Key: key, Effect: taint[strings.LastIndex(taint, ":")+1:]})
 	}
 	return marks
+}
+
+func (t tree) readMarks() scheduling.Marks {
+	read := func(mapping *yaml.Node) map[string]string {
+		values := map[string]string{}
+		for _, key := range keysOf(mapping) {
+			values[key] = scalar(mapping, key)
+		}
+
+		return values
+	}
+
+	return scheduling.Marks{Labels: read(t.first("KubeNodeConfig.labels")), Taints: read(t.first("KubeNodeConfig.taints"))}
 }
 
 // Registration has labels and taints with which a kubelet would create its Node.

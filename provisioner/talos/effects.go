@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/siderolabs/talos/pkg/machinery/kernel"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
@@ -34,6 +35,9 @@ type Effects struct {
 	Unset []string
 	// Unassigned are the addresses of the config that no link has, such as "eth1/10.0.0.2/24".
 	Unassigned []string
+	// Addresses are those of the config, and MTUs those of the links in the kernel, by their names.
+	Addresses []netip.Addr
+	MTUs      map[string]uint32
 	// Unmounted has the phase of each volume that is not ready.
 	Unmounted map[string]string
 	// StaleKubelet says why the kubelet that runs is not that of the config.
@@ -63,7 +67,7 @@ func (a Admin) Effects(ctx context.Context, host string) (Effects, error) {
 	err := a.call(ctx, host, func(ctx context.Context, c *session) error {
 		for _, read := range []func(context.Context, *session) error{
 			found.readPods, found.readNode, found.readEtcd, found.readCrashes, found.readKernelParams, found.readAddresses, found.readVolumes,
-			found.readKubeletStart, found.readNodeIP,
+			found.readKubeletStart, found.readNodeIP, found.readMTUs,
 		} {
 			if err := read(ctx, c); err != nil {
 				return callError(ctx, "reading the effects of the machine config", host, err)
@@ -211,10 +215,45 @@ func (e *Effects) readKernelParams(ctx context.Context, c *session) error {
 		current[s.Metadata().ID()] = s.TypedSpec().Current
 	}
 	for s := range specs.All() {
-		if value, set := current[s.Metadata().ID()]; !s.TypedSpec().IgnoreErrors && (!set || value != s.TypedSpec().Value) {
-			e.Unset = append(e.Unset, s.Metadata().ID())
+		key, spec := s.Metadata().ID(), s.TypedSpec()
+		value, isSet := current[key]
+
+		if !spec.IgnoreErrors && (!isSet || value != spec.Value || isOverwritten(ctx, c, key, value)) {
+			e.Unset = append(e.Unset, key)
 		}
 	}
+	return nil
+}
+
+// isOverwritten asks the kernel for a switch of the network, because a CNI sets some for each pod. It may round other values.
+func isOverwritten(ctx context.Context, c *session, key, value string) bool {
+	if !strings.HasPrefix(key, kernel.Sysctl+".net.") || len(value) != 1 {
+		return false
+	}
+
+	const longest = 64
+
+	text, err := readFile(ctx, c, (&kernel.Param{Key: key}).Path(), longest)
+	now := strings.TrimSpace(string(text))
+
+	return err == nil && len(now) == 1 && now != value
+}
+
+// readMTUs leaves out the links of pods, which come and go.
+func (e *Effects) readMTUs(ctx context.Context, c *session) error {
+	links, err := safe.StateListAll[*network.LinkStatus](ctx, c.COSI)
+	if err != nil {
+		return unlessAbsent("the links", err)
+	}
+
+	e.MTUs = map[string]uint32{}
+
+	for link := range links.All() {
+		if spec := link.TypedSpec(); spec.Physical() || spec.Kind == network.LinkKindBond || spec.Kind == network.LinkKindVLAN {
+			e.MTUs[link.Metadata().ID()] = spec.MTU
+		}
+	}
+
 	return nil
 }
 
@@ -233,7 +272,11 @@ func (e *Effects) readAddresses(ctx context.Context, c *session) error {
 		_, assigned := statuses.Find(func(s *network.AddressStatus) bool {
 			return s.TypedSpec().Address.Addr() == spec.TypedSpec().Address.Addr()
 		})
-		if !assigned && spec.TypedSpec().ConfigLayer == network.ConfigMachineConfiguration {
+		switch {
+		case spec.TypedSpec().ConfigLayer != network.ConfigMachineConfiguration:
+		case assigned:
+			e.Addresses = append(e.Addresses, spec.TypedSpec().Address.Addr())
+		default:
 			e.Unassigned = append(e.Unassigned, spec.Metadata().ID())
 		}
 	}
