@@ -22,6 +22,8 @@ type placement struct {
 	together *corev1.Pod
 	// affected is true if a Ready pod is on a node that goes down.
 	affected bool
+	// isStranded is true if no node matches such a pod.
+	isStranded bool
 	// isManaged is true for pods that their operator moves by itself, unless it shuts them down.
 	isManaged, shutsDown bool
 }
@@ -50,6 +52,8 @@ func (u workloadClient) FindDowntime(ctx context.Context, down []string) (worklo
 		losesMajority := p.ready < p.pods && p.ready-1 <= p.pods/2
 		switch {
 		case !p.affected:
+		case p.isStranded && !c.setsNodeName(ctx, w, kinds):
+			found.Stranded = append(found.Stranded, w.ref())
 		case p.shutsDown:
 			found.ShutDown = append(found.ShutDown, w.ref())
 		case p.isManaged:
@@ -82,7 +86,9 @@ func (c *Cluster) readPlacements(ctx context.Context, down []string, rooms rooms
 		p := placements[w]
 		p.pods++
 		if ready(pod) {
-			p.addReadyPod(pod, slices.Contains(down, pod.Spec.NodeName))
+			goesDown := slices.Contains(down, pod.Spec.NodeName)
+			p.addReadyPod(pod, goesDown)
+			p.isStranded = p.isStranded || (goesDown && !rooms.hasNodeFor(pod))
 		}
 		if pod.Spec.RestartPolicy != corev1.RestartPolicyAlways {
 			p.isManaged = true

@@ -23,15 +23,27 @@ const lookupScript = `for i in 1 2 3 4 5 6 7 8 9 10; do
   failed=yes
 done`
 
+// fullNameScript compares the addresses of a Service's two names. With four dots, the full one is first tried below each
+// search domain, where a wildcard record answers (siderolabs/talos#13870).
+const fullNameScript = `set -- $(getent ahosts ` + podprobe.ServiceName + `)
+address=$1
+[ "$3" ] && set -- $(getent ahosts "$3")
+[ "$1" ] && [ "$1" != "$address" ] && echo misnamed >>` + corev1.TerminationMessagePathDefault + "\n"
+
 // exitNotFound is the status of getent(1) for a name without an answer.
 const exitNotFound = 2
 
 // addLookup keeps the name servers and the search list that the kubelet gives to every pod, and only shortens the timeout.
-func addLookup(spec *corev1.PodSpec, image string) {
+func addLookup(spec *corev1.PodSpec, p podprobe.Pod) {
+	script := pathScript
+	if !p.HostNetwork {
+		script += fullNameScript + lookupScript
+	}
+
 	spec.DNSConfig = &corev1.PodDNSConfig{Options: []corev1.PodDNSConfigOption{{Name: "timeout", Value: new("1")}, {Name: "attempts", Value: new("1")}}}
 	spec.Containers = append(spec.Containers, corev1.Container{
-		Name: lookupContainer, Image: image, ImagePullPolicy: corev1.PullIfNotPresent,
-		Command: []string{"sh", "-c", lookupScript}, SecurityContext: spec.Containers[0].SecurityContext,
+		Name: lookupContainer, Image: p.LookupImage, ImagePullPolicy: corev1.PullIfNotPresent,
+		Command: append([]string{"sh", "-c", script}, listPathArguments(p.Paths)...), SecurityContext: spec.Containers[0].SecurityContext,
 	})
 }
 
@@ -80,7 +92,11 @@ func (c *Cluster) checkDNSEndpoints(ctx context.Context) error {
 	return problem
 }
 
-// hasReadyEndpoint takes an unset condition for true, as the API says.
 func hasReadyEndpoint(slice discoveryv1.EndpointSlice) bool {
-	return slices.ContainsFunc(slice.Endpoints, func(e discoveryv1.Endpoint) bool { return e.Conditions.Ready == nil || *e.Conditions.Ready })
+	return slices.ContainsFunc(slice.Endpoints, isReadyEndpoint)
+}
+
+// isReadyEndpoint takes an unset condition for true, as the API says.
+func isReadyEndpoint(e discoveryv1.Endpoint) bool {
+	return e.Conditions.Ready == nil || *e.Conditions.Ready
 }

@@ -3,7 +3,10 @@ package kubernetes_test
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,19 +17,26 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
-// runLookup stands in for the kubelet. It runs the pod's own script, with a getent that has this body, and counts its calls in n.
-func (l lab) runLookup(t *testing.T, getent string) error {
+// runScript stands in for the kubelet. It runs the pod's own script, with a getent that has this body, and counts its calls in n.
+func (l lab) runScript(t *testing.T, probe podprobe.Pod, getent string) error {
 	t.Helper()
-	probe := podprobe.Pod{Node: "w-1", Image: "example.test/pause:1", LookupImage: "example.test/kubelet:1", Timeout: 2 * patience, Poll: 100 * time.Millisecond}
+	probe.Node = "w-1"
+	probe.Image = "example.test/pause:1"
+	probe.LookupImage = "example.test/kubelet:1"
+	probe.Timeout = 2 * patience
+	probe.Poll = 100 * time.Millisecond
 	result := make(chan error, 1)
 	go func() { result <- kubernetes.Upgrader{Cluster: l.cluster}.RunProbePod(t.Context(), probe) }()
 	pod := l.awaitProbePods(t, 1)[0]
 	pod.ResourceVersion = ""
 	pod.Status.Phase = corev1.PodRunning
 	for _, container := range pod.Spec.Containers[1:] {
-		script := exec.CommandContext(t.Context(), "sh", "-c", "getent() { n=$((n + 1)); "+getent+"; }; "+container.Command[2])
-		_ = script.Run() // its exit code is the result
-		end := &corev1.ContainerStateTerminated{ExitCode: int32(script.ProcessState.ExitCode())}
+		log := filepath.Join(t.TempDir(), "termination-log")
+		text := "getent() {\nn=$((n + 1))\n" + getent + "\n}\n" + strings.ReplaceAll(container.Command[2], container.TerminationMessagePath, log)
+		script := exec.CommandContext(t.Context(), "sh", append([]string{"-c", text}, container.Command[3:]...)...)
+		_ = script.Run()               // its exit code is the result
+		message, _ := os.ReadFile(log) // it may have written none
+		end := &corev1.ContainerStateTerminated{ExitCode: int32(script.ProcessState.ExitCode()), Message: string(message)}
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: container.Name, State: corev1.ContainerState{Terminated: end}}}
 	}
 	_, err := l.Client.CoreV1().Pods(pod.Namespace).UpdateStatus(t.Context(), &pod, metav1.UpdateOptions{})
@@ -52,7 +62,7 @@ endpoints: [{addresses: [192.0.2.1], conditions: {ready: %t}}]`, ready))
 	}
 	wantResult := func(getent string, want error) {
 		t.Helper()
-		if err := l.runLookup(t, getent); !errors.Is(err, want) {
+		if err := l.runScript(t, podprobe.Pod{}, getent); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", getent, err, want)
 		}
 	}
@@ -65,7 +75,14 @@ endpoints: [{addresses: [192.0.2.1], conditions: {ready: %t}}]`, ready))
 	wantResult("return 0", nil)
 	wantResult("[ $n != 10 ] || return 2", nil)
 	wantResult("[ $((n % 5)) != 0 ] || return 2", podprobe.ErrLookupFailed)
-	err := l.runLookup(t, "return 127")
+	wantResult(`echo 10.96.0.1 STREAM kubernetes.default.svc.cluster.local`, nil)
+
+	const wildcard = `case $2 in *.local) echo 192.0.2.9 STREAM a.example;; *) echo 10.96.0.1 STREAM $2.cluster.local;; esac`
+	if got, _ := errors.AsType[podprobe.PathErrors](l.runScript(t, podprobe.Pod{}, wildcard)); !errors.Is(got[podprobe.FullName], podprobe.ErrMisnamed) {
+		t.Errorf("with a wildcard record: %v", got)
+	}
+
+	err := l.runScript(t, podprobe.Pod{}, "return 127")
 	if !errors.As(err, new(podprobe.LookupError)) || errors.Is(err, podprobe.ErrLookupFailed) {
 		t.Errorf("an image without getent: %v", err)
 	}

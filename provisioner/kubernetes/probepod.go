@@ -32,7 +32,7 @@ func (u Upgrader) RunProbePod(ctx context.Context, p podprobe.Pod) error {
 	defer cancel()
 	c := u.Cluster
 	var noLookup error
-	if p.LookupImage != "" {
+	if p.LookupImage != "" && !p.HostNetwork {
 		noLookup = c.checkDNSEndpoints(ctx)
 	}
 	if noLookup != nil {
@@ -58,7 +58,7 @@ func (u Upgrader) RunProbePod(ctx context.Context, p podprobe.Pod) error {
 	if p.Connect {
 		err = c.connectToPod(ctx, pod.Name)
 	}
-	return errors.Join(err, noLookup, readLookup(pod))
+	return errors.Join(err, noLookup, readLookup(pod), readPaths(pod, p.Paths))
 }
 
 // connectToPod sends traffic through the pod network. The pause container has no open port, so a refusal is its answer.
@@ -87,7 +87,7 @@ func newProbeJob(p podprobe.Pod) *batchv1.Job {
 	}
 }
 
-// newProbePodSpec passes the restricted Pod Security level. It has an affinity, because a nodeName would bypass the scheduler.
+// newProbePodSpec passes the restricted Pod Security level, unless it is in the host's network. It has an affinity, because a nodeName would bypass the scheduler.
 //
 // It has no requests, so that it fits on a busy node, and is not deleted by force. Otherwise kubelet 1.33 may take the deletion
 // for a resize, on which it panics without cgroupsPerQOS (doPodResizeAction in pkg/kubelet/kuberuntime).
@@ -105,6 +105,7 @@ func newProbePodSpec(p podprobe.Pod) corev1.PodSpec {
 		TerminationGracePeriodSeconds: new(int64(1)),
 		AutomountServiceAccountToken:  new(false),
 		EnableServiceLinks:            new(false),
+		HostNetwork:                   p.HostNetwork,
 		Containers: []corev1.Container{{
 			Name: "pause", Image: p.Image, ImagePullPolicy: corev1.PullAlways,
 			SecurityContext: &corev1.SecurityContext{
@@ -115,7 +116,7 @@ func newProbePodSpec(p podprobe.Pod) corev1.PodSpec {
 		}},
 	}
 	if p.LookupImage != "" {
-		addLookup(&spec, p.LookupImage)
+		addLookup(&spec, p)
 	}
 	return spec
 }

@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
@@ -16,6 +17,8 @@ import (
 type rooms struct {
 	// nodes are those that take pods, by name. Their allocatable resources are what is left of them.
 	nodes map[string]*corev1.Node
+	// all also has the cordoned nodes. They lack the taints of passing conditions.
+	all []*corev1.Node
 	// claims has the node affinity of each bound volume, by the namespace/name of its claim.
 	claims map[string]*corev1.NodeSelector
 }
@@ -23,6 +26,12 @@ type rooms struct {
 func (c *Cluster) readRooms(ctx context.Context) (rooms, error) {
 	r := rooms{nodes: map[string]*corev1.Node{}, claims: map[string]*corev1.NodeSelector{}}
 	err := nodes.each(ctx, c, "", metav1.ListOptions{}, func(n *corev1.Node) {
+		isPassing := func(t corev1.Taint) bool { return strings.HasPrefix(t.Key, "node.kubernetes.io/") }
+		r.all = append(r.all, &corev1.Node{
+			ObjectMeta: metav1.ObjectMeta{Name: n.Name, Labels: n.Labels},
+			Spec:       corev1.NodeSpec{Taints: slices.DeleteFunc(slices.Clone(n.Spec.Taints), isPassing)},
+		})
+
 		if !n.Spec.Unschedulable {
 			r.nodes[n.Name] = &corev1.Node{
 				ObjectMeta: metav1.ObjectMeta{Name: n.Name, Labels: n.Labels},
@@ -70,17 +79,31 @@ func (r rooms) reserve(pod *corev1.Pod) {
 
 // canMove reports whether another node would take the pod.
 func (r rooms) canMove(pod *corev1.Pod) bool {
-	affinity := nodeaffinity.GetRequiredNodeAffinity(pod)
 	requests := resource.PodRequests(pod, resource.PodResourcesOptions{})
 
 	for name, node := range r.nodes {
-		isSelected, _ := affinity.Match(node) // the API has validated it
-		if name != pod.Spec.NodeName && isSelected && toleratesTaints(pod, node) && hasRoom(node, requests) && r.reachesVolumes(pod, node) {
+		if name != pod.Spec.NodeName && hasRoom(node, requests) && r.matchesNode(pod, node) {
 			return true
 		}
 	}
 
 	return false
+}
+
+// hasNodeFor reports whether any node could run a replacement of the pod, if it had room.
+func (r rooms) hasNodeFor(pod *corev1.Pod) bool {
+	if workloadOf(pod).isKind("DaemonSet") { // its controller ties each pod to one node
+		pod = &corev1.Pod{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}
+		pod.Spec.Affinity = nil
+	}
+
+	return slices.ContainsFunc(r.all, func(node *corev1.Node) bool { return r.matchesNode(pod, node) })
+}
+
+func (r rooms) matchesNode(pod *corev1.Pod, node *corev1.Node) bool {
+	isSelected, _ := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node) // the API has validated it
+
+	return isSelected && toleratesTaints(pod, node) && r.reachesVolumes(pod, node)
 }
 
 func toleratesTaints(pod *corev1.Pod, node *corev1.Node) bool {

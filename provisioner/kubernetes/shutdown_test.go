@@ -6,8 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/dynamic/fake"
 )
 
 func TestOnlyThePodsOfDaemonSetsThatAShutdownHasFailedAreDeleted(t *testing.T) {
@@ -22,15 +20,11 @@ func TestOnlyThePodsOfDaemonSetsThatAShutdownHasFailedAreDeleted(t *testing.T) {
 	}
 	failed := func(reason string) corev1.PodStatus { return corev1.PodStatus{Phase: corev1.PodFailed, Reason: reason} }
 
-	scheme := runtime.NewScheme()
-	if err := corev1.AddToScheme(scheme); err != nil {
-		t.Fatal(err)
-	}
-	c := &Cluster{objects: fake.NewSimpleDynamicClient(scheme,
+	c := serveObjects(t, map[string][]metav1.Object{"pods": {
 		pod("rejected", "DaemonSet", failed("NodeShutdown")), pod("ended", "DaemonSet", failed("Terminated")),
 		pod("evicted", "DaemonSet", failed("Evicted")), pod("running", "DaemonSet", corev1.PodStatus{Phase: corev1.PodRunning}),
 		pod("member", "StatefulSet", failed("NodeShutdown")),
-	)}
+	}})
 
 	Upgrader{Cluster: c}.Workloads().DeleteShutDownPods(t.Context(), "w-1")
 

@@ -1,17 +1,12 @@
 package kubernetes
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/dynamic/fake"
 )
 
 func attachment(name, node string, attached bool) *storagev1.VolumeAttachment {
@@ -39,15 +34,15 @@ func TestVolumesOfPodsThatStayAreNotWaitedFor(t *testing.T) {
 			{Name: "lost", VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "lost"}}},
 		}},
 	}
-	scheme := runtime.NewScheme()
-	if err := errors.Join(corev1.AddToScheme(scheme), policyv1.AddToScheme(scheme), appsv1.AddToScheme(scheme), storagev1.AddToScheme(scheme)); err != nil {
-		t.Fatal(err)
-	}
-	c := &Cluster{objects: fake.NewSimpleDynamicClient(scheme,
-		stays, pvc("data", "pv-data"), pvc("proxy-scratch", "pv-scratch"), pvc("db-0", "pv-17"),
-		attachment("pv-data", "silo-1", true), attachment("pv-scratch", "silo-1", true), attachment("pv-17", "silo-1", true),
-		attachment("pv-16", "silo-1", false), attachment("pv-elsewhere", "silo-2", true),
-	)}
+	c := serveObjects(t, map[string][]metav1.Object{
+		"pods":                   {stays},
+		"persistentvolumeclaims": {pvc("data", "pv-data"), pvc("proxy-scratch", "pv-scratch"), pvc("db-0", "pv-17")},
+		"daemonsets":             nil,
+		"volumeattachments": {
+			attachment("pv-data", "silo-1", true), attachment("pv-scratch", "silo-1", true), attachment("pv-17", "silo-1", true),
+			attachment("pv-16", "silo-1", false), attachment("pv-elsewhere", "silo-2", true),
+		},
+	})
 	got, err := c.Attached(t.Context(), "silo-1")
 	if diff := cmp.Diff([]string{"pv-17 (rbd.example)"}, got); diff != "" || err != nil {
 		t.Errorf("error %v, volumes (-want +got):\n%s", err, diff)

@@ -35,7 +35,7 @@ func TestI27WorkloadsAreCountedAroundATurn(t *testing.T) {
 	l := newLab(t, "127.72.0.94")
 	apps := kubeapps.Start(t, l.API)
 	racks := 0
-	for _, group := range []map[string]func(rack){shortages, disturbances, drainOrders, {"the plan names what will be down": namesDowntime}} {
+	for _, group := range []map[string]func(rack){shortages, disturbances, drainOrders, nodeChanges, {"the plan names what will be down": namesDowntime}} {
 		for name, run := range group {
 			racks++
 			space := fmt.Sprint("rack", racks)

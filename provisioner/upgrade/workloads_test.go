@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/internal/config/scheduling"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -24,6 +26,8 @@ type database struct {
 	fewest    int
 	bare      string // a Node with a pod that cannot be evicted
 	forbidden bool
+	ports     []workloads.Port
+	stranded  []workloads.Ref
 	// evict and storage may be nil.
 	evict   func(context.Context, string, workloads.Drain) error
 	storage func() workloads.Storage
@@ -71,6 +75,20 @@ func (d *database) Evict(ctx context.Context, node string, o workloads.Drain) er
 }
 
 func (*database) IsOnlyWorker(context.Context, string) bool { return false }
+
+func (d *database) FindStranded(context.Context, map[string]scheduling.Change) ([]workloads.Ref, error) {
+	return d.stranded, nil
+}
+
+func (d *database) ListPorts(context.Context, string) (ports []workloads.Port, _ error) {
+	d.with(func() { ports = slices.Clone(d.ports) })
+
+	return ports, nil
+}
+
+func (d *database) ConnectToPort(ctx context.Context, host string, port int) error {
+	return d.x.ask(ctx, "port "+strconv.Itoa(port), host)
+}
 
 func (d *database) ReadStorage(context.Context, maintenance.Checks) (now workloads.Storage) {
 	if d.storage != nil {

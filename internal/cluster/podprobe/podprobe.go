@@ -15,8 +15,11 @@ type Pod struct {
 	Timeout, Poll time.Duration
 	// Connect also lets the API server connect to the running pod.
 	Connect bool
-	// LookupImage, unless empty, runs a second container, which looks up a Service. It must have sh and getent.
+	// LookupImage, unless empty, runs a second container, which looks up a Service. It must have sh, getent and perl.
 	LookupImage string
+	// Paths are tried by that container. With HostNetwork, it uses the node's own addresses, and looks nothing up.
+	Paths       []Path
+	HostNetwork bool
 	// DryRun only asks whether the API server would admit it.
 	DryRun bool
 }

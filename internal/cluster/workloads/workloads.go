@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/config/scheduling"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/maintenance"
 )
@@ -26,6 +27,12 @@ type API interface {
 	Compare(ctx context.Context, before Baseline, rebooted bool) (Comparison, error)
 	// FindDowntime reads all pods of the cluster, and names the workloads that suffer when these nodes go down in turn.
 	FindDowntime(ctx context.Context, nodes []string) (Downtime, error)
+	// FindStranded names the workloads that some node matches now, and none after these changes of Nodes.
+	FindStranded(ctx context.Context, changes map[string]scheduling.Change) ([]Ref, error)
+	// ListPorts returns the NodePorts and host ports on which a node serves a Ready pod, in their order.
+	ListPorts(ctx context.Context, node string) ([]Port, error)
+	// ConnectToPort opens a TCP connection from this host, and closes it.
+	ConnectToPort(ctx context.Context, host string, port int) error
 	// FindUnevictable returns the pods for which the drain of a node would be refused.
 	FindUnevictable(ctx context.Context, node string) ([]string, error)
 	// Evict is a drain that takes as long as it makes progress.
@@ -116,6 +123,8 @@ type Count struct {
 type Downtime struct {
 	// Single have one Ready pod, Pinned can only run on one node, and Degraded are StatefulSets that would lose their majority.
 	Single, Pinned, Degraded []Ref
+	// Stranded match no node, not even their own.
+	Stranded []Ref
 	// Together have all their Ready pods on one node, and ShutDown are VMs that do not migrate.
 	Together, ShutDown []Ref
 	// Attachments are VolumeAttachments whose detachment has failed already.
@@ -132,6 +141,7 @@ func (d Downtime) Describe() []string {
 			texts = append(texts, what+": "+joinFirst(refs, mostNamed, ", "))
 		}
 	}
+	describe(d.Stranded, "workloads whose selector or tolerations match no node will NOT come back")
 	describe(d.Pinned, "workloads that no other node can run are down until their node is back")
 	describe(d.Single, "workloads with one Ready pod are down each time it is evicted")
 	describe(d.ShutDown, "VMs that do not migrate are shut down")
