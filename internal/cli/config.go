@@ -115,7 +115,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	c.Flags().Var(timeFlag{&f.TryTimeout}, "try-timeout", "try mode timeout, after which a node rolls back its config (default from provision.yaml)")
 	c.Flags().StringVar(&f.Manifests, "manifests", "", "how to sync the Talos bootstrap manifests: apply updates them even if no key has changed, prune also deletes the obsolete objects listed in the plan, skip leaves them pending (default upgrade.manifests or apply, after a change)")
 	c.Flags().BoolVar(&f.Retry, "retry", false, "retry a config that a node has rolled back")
-	c.Flags().StringVar(&f.AllowBreaking, "allow-breaking", "", "breaking changes to accept, separated by commas: endpoint, issuer, subnets, dns-domain, hostname, volumes, kubeprism, host-dns, trust")
+	c.Flags().StringVar(&f.AllowBreaking, "allow-breaking", "", "breaking changes to accept, separated by commas: endpoint, issuer, subnets, dns-domain, hostname, volumes, kubeprism, host-dns, trust, scheduling")
 	return c
 }
 

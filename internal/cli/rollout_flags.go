@@ -13,7 +13,7 @@ import (
 
 const noSnapshotUsage = "take no etcd snapshot first, for a change that cannot wait for the backup storage"
 
-const degradedStorageUsage = "start although Rook, Longhorn or Piraeus lacks copies of data now"
+const degradedStorageUsage = "start although Rook, Longhorn, Piraeus or CloudNativePG lacks copies of data now"
 
 // givenFlags returns the names of the flags on the command line.
 func givenFlags(cmd *cobra.Command) (names []string) {

@@ -58,6 +58,9 @@ func (p Plan) Approval() approval.Plan {
 			if n.machine.repair || n.machine.Last.Repair {
 				changes = append(changes, approval.Repair)
 			}
+			if n.machine.repairsQuorum {
+				changes = append(changes, approval.QuorumRepair)
+			}
 			shown.Machines = append(shown.Machines, approval.Machine{
 				Node: n.Node, ID: n.machine.Running.Facts.UUID, Changes: changes, Target: targetOf(kind, n.Config, n.TargetSchematic),
 			})

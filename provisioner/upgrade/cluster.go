@@ -85,6 +85,7 @@ type Machine struct {
 
 	leftOut, holdsVIP, repair bool
 	relieves                  bool                // its task makes room in an etcd that has raised NOSPACE
+	repairsQuorum             bool                // its task needs no reboot, and was planned while etcd had no leader
 	recovers                  bool                // its task boots it from the network, because an upgrade has lost it
 	orderNote                 record.InstallOrder // its note in the orderLog
 	staticPods                versions.Images     // of a control plane, in an upgrade of Talos

@@ -203,7 +203,11 @@ func (n *node) surveyEtcdNow(ctx context.Context) (Etcd, []Finding, error) {
 		}
 	}
 	r.rememberRoles(s.Machines)
-	if s.Etcd = r.surveyEtcd(ctx, s); n.record.Repair {
+	s.Etcd = r.surveyEtcd(ctx, s)
+	if n.record.Disruption == DisruptionTrial && r.hasApproved(n.record.Node, n.record.UUID, approval.QuorumRepair) {
+		return s.Etcd, nil, nil
+	}
+	if n.record.Repair {
 		return s.Etcd, quorumFindings(s, r.o.Cluster, n.record.Node, r.inspect(ctx, n.record.Host), n.record.Disruption == DisruptionReboot, r.o.MaxRaftLag), nil
 	}
 	return s.Etcd, s.findEtcdProblems(r.o.Cluster, r.o.MaxRaftLag), nil

@@ -11,6 +11,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/config/scheduling"
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -23,6 +25,13 @@ type Drift struct {
 	NotCompared []string
 	// Live is true if some of them need no reboot, and Reboot if some do.
 	Live, Reboot bool
+	// ResetsMTU is true if a link must first get its default MTU, because Talos would keep one that the config no longer states.
+	ResetsMTU bool
+	// NodeChange has its labels and taints. MayBreakScheduling is true if a person accepts that they leave workloads without a node.
+	NodeChange         scheduling.Change
+	MayBreakScheduling bool
+	// RestrictsPort reports whether the new firewall keeps a port for some subnets. It may be nil.
+	RestrictsPort func(port int) bool `json:"-"`
 	// RestartsAPI is true if they replace the pod of the API server.
 	RestartsAPI bool
 	// Quick is true if they restart nothing and leave the network alone. RaisesEtcdQuota is true if they give etcd more room.
@@ -104,18 +113,25 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	}
 	_ = group.Wait() // the functions return no error
 	trust := k.checkTrust(ctx, &s)
+	stranded := k.checkScheduling(ctx, s)
 	k.r.findVIP(ctx, s)
 	k.r.findRepairs(ctx, s)
 	plan := MakePlan(k.r.o, s)
 	if !slices.ContainsFunc(plan.with(ActionUpgrade), func(n PlanNode) bool { return n.Role == ControlPlane && len(n.Stops) > 0 }) {
 		plan.Findings = withoutTwoMembers(plan.Findings)
 	}
-	plan.Findings = slices.Concat(plan.Findings, trust, breakingFindings(plan), k.observerFindings(plan))
+	plan.Findings = slices.Concat(plan.Findings, trust, stranded, breakingFindings(plan), k.observerFindings(plan))
 	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		d := p.machine.Drift
 		r.API, r.Config, r.NewHost, r.Keys, r.Component = Lifecycle, d.Digest, d.NewHost, d.Keys, componentStaged
 		if r.Message = strings.Join(d.Keys, ", "); d.Live || !d.Reboot {
 			r.Disruption, r.Component, r.More = DisruptionTrial, componentLive, d.Reboot
+		}
+		if d.ResetsMTU {
+			r.Disruption = DisruptionTrial
+			r.Component = rolloutapi.ComponentMTU
+			r.More = true
+			r.NewHost = ""
 		}
 	})
 	inWaves, workers := plan.inWaves(), plan.Workers()

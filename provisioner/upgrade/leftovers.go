@@ -3,6 +3,8 @@ package upgrade
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,6 +25,33 @@ func (n *node) manifestObjects(ctx context.Context, host string) (names []string
 		names = append(names, object.GetKind()+" "+strings.TrimPrefix(object.GetNamespace()+"/"+object.GetName(), "/"))
 	}
 	return names, err == nil || errors.As(err, new(*talos.MissingManifestsError))
+}
+
+// keptKeyLister is a Configs that knows which keys of a trial only a reboot takes back.
+type keptKeyLister interface {
+	ListKeptKeys(node string) []string
+}
+
+// describeKeptSettings reads the node back after its rollback. It returns a sentence about what the kernel has kept, or "".
+func (n *node) describeKeptSettings(ctx context.Context, host string) string {
+	var kept []string
+
+	if lister, knows := n.r.o.Configs.(keptKeyLister); knows {
+		kept = lister.ListKeptKeys(n.record.Node)
+	}
+
+	now, _ := n.r.effects(ctx, host) // it has just responded
+	for _, link := range slices.Sorted(maps.Keys(now.MTUs)) {
+		if before, existed := n.trial.before.MTUs[link]; existed && before != now.MTUs[link] {
+			kept = append(kept, fmt.Sprintf("the MTU %d of %s", now.MTUs[link], link))
+		}
+	}
+
+	if len(kept) == 0 {
+		return ""
+	}
+
+	return "; until it reboots, its kernel keeps " + strings.Join(kept, ", ")
 }
 
 // leftovers must be called before the rollback. It returns a sentence about the objects that stay, or "".

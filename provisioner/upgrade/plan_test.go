@@ -316,6 +316,8 @@ func TestEveryCodeIsTested(t *testing.T) {
 		upgrade.CodeDowntime: true, upgrade.CodeStorageDegraded: true,
 		// In convergence_test.go and etcdspace_test.go.
 		upgrade.CodeNotVerified: true, upgrade.CodeTwoCommits: true, upgrade.CodeEtcdFull: true,
+		// In probetraffic_test.go.
+		upgrade.CodeProbed: true, upgrade.CodeNotProbed: true,
 		// In resume_test.go, compatibility_test.go and the tests of the command.
 		upgrade.CodeStillExcluded: true, upgrade.CodeNeedsUncordon: true, upgrade.CodeTalosTooNew: true,
 		// In untested_test.go and the tests of the command.

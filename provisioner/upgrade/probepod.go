@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -19,6 +21,7 @@ import (
 // server happens to get the request.
 func (n *node) probeWithPod(ctx context.Context, host string) []probeResult {
 	pod := podprobe.Pod{Connect: n.record.Role == Worker && !n.probes.hasWaived(probeTraffic)}
+	pod.Paths = n.listAPIPaths(host)
 	var lookup error
 	pod.LookupImage, lookup = n.findLookupImage(ctx, host)
 	err := n.startProbePod(ctx, host, pod)
@@ -40,12 +43,37 @@ func (n *node) probeWithPod(ctx context.Context, host string) []probeResult {
 	if failed, is := errors.AsType[podprobe.LookupError](err); is {
 		lookup = failed
 	}
-	return append(results, probeResult{probeLookup, lookup})
+	results = append(results, probeResult{probeLookup, lookup})
+
+	hasTriedPaths := lookup == nil || errors.Is(lookup, podprobe.ErrLookupFailed)
+	if !hasTriedPaths {
+		return results
+	}
+
+	failures, _ := errors.AsType[podprobe.PathErrors](err)
+	for _, path := range pod.Paths {
+		results = append(results, probeResult{path.Name, failures[path.Name]})
+	}
+
+	return append(results, probeResult{podprobe.FullName, failures[podprobe.FullName]})
+}
+
+// listAPIPaths adds a control plane's own API server, because the Service picks any. Only its own pods keep their addresses on
+// the way there, so a firewall may drop just them (siderolabs/talos#8945).
+func (n *node) listAPIPaths(host string) []podprobe.Path {
+	paths := []podprobe.Path{{Name: probeAPI}}
+	if n.record.Role == ControlPlane {
+		paths = append(paths, podprobe.Path{Name: probeOwnAPI, Host: host, Port: constants.DefaultControlPlanePort})
+	}
+
+	return slices.DeleteFunc(paths, func(path podprobe.Path) bool { return n.probes.hasWaived(path.Name) })
 }
 
 // hasStarted reports whether err is the result of a probe pod that has run.
 func hasStarted(err error) bool {
-	return err == nil || errors.Is(err, podprobe.ErrUnreachable) || errors.As(err, new(podprobe.LookupError))
+	hasFailedInside := errors.As(err, new(podprobe.LookupError)) || errors.As(err, new(podprobe.PathErrors))
+
+	return err == nil || errors.Is(err, podprobe.ErrUnreachable) || hasFailedInside
 }
 
 // findLookupImage returns the image that the node's kubelet had at the first probe. Every node can pull it, and it is a Debian

@@ -28,8 +28,12 @@ const (
 	probeLookup    = "look up a Service"
 	probeKubelet   = "serve its kubelet API"
 	probeEvictions = "keep its pods"
-	// probePull is followed by a registry.
+	probeAPI       = "reach the Kubernetes API from a pod"
+	probeOwnAPI    = probeAPI + " at its own API server"
+	// probePull is followed by a registry, probePeer by another node, and probePort by a number.
 	probePull = "pull from "
+	probePeer = "be reached by "
+	probePort = "be reached on port "
 )
 
 // probePatience is for how many polls a probe must fail in try mode.
@@ -41,6 +45,11 @@ type probes struct {
 	timeout   time.Duration
 	// passed are the probes that passed before the change.
 	passed []string
+	// isBaseline is true while those are collected, and confirmed has those that have passed again.
+	isBaseline bool
+	confirmed  []string
+	// restrictsPort may be nil.
+	restrictsPort func(port int) bool
 	// object is the name of the Node object, and image the last known sandbox image.
 	object, image string
 	lookupImage   string
@@ -84,6 +93,9 @@ func (n *node) newProbes(ctx context.Context) *probes {
 func (n *node) probeBefore(ctx context.Context, d Drift) error {
 	p := n.newProbes(ctx)
 	p.observers, p.passed = slices.Collect(maps.Keys(d.Observers)), nil
+	p.restrictsPort = d.RestrictsPort
+	p.isBaseline = true
+	defer func() { p.isBaseline = false }()
 	n.probes = p
 	if status, err := n.readNodeStatus(ctx); err == nil {
 		p.before = &status
@@ -100,6 +112,9 @@ func (n *node) probeBefore(ctx context.Context, d Drift) error {
 		p.passed = slices.Clone(atStart)
 	default:
 		names = append(names, probePod)
+		if p.uses(machineconfig.ObserveTraffic) {
+			names = append(names, probePeer, probePort)
+		}
 	}
 	began := time.Now()
 	for result := range n.runProbes(ctx, n.record.Host, names) {
@@ -107,6 +122,7 @@ func (n *node) probeBefore(ctx context.Context, d Drift) error {
 		case result.err == nil:
 			p.passed = append(p.passed, result.name)
 		case errors.Is(result.err, errors.ErrUnsupported), result.name == probeKubelet: // Talos' diagnostic stands in for the latter
+		case strings.HasPrefix(result.name, probePeer), strings.HasPrefix(result.name, probePort): // many are closed on purpose
 		case n.hasLostInRollout(result): // its own change may cure it
 			p.passed = append(p.passed, result.name)
 			p.lostEarlier = append(p.lostEarlier, result.name)
@@ -131,7 +147,7 @@ func (n *node) interruptsCNI(d Drift) bool {
 // runProbes runs some probes in the order in which one failure explains the next.
 func (n *node) runProbes(ctx context.Context, host string, names []string) iter.Seq[probeResult] {
 	return func(yield func(probeResult) bool) {
-		for _, kind := range []string{probeResolve, probePull, probePod, probeKubelet, probeEvictions} {
+		for _, kind := range []string{probeResolve, probePull, probePod, probePeer, probePort, probeKubelet, probeEvictions} {
 			if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, kind) }) {
 				continue
 			}
@@ -153,6 +169,10 @@ func (n *node) runProbe(ctx context.Context, host, kind string) []probeResult {
 		err = n.resolveName(ctx, host)
 	case probePod:
 		return n.probeWithPod(ctx, host)
+	case probePeer:
+		return n.probeFromPeers(ctx, host)
+	case probePort:
+		return n.probePorts(ctx, host)
 	case probeKubelet:
 		err = n.callKubelet(ctx)
 	case probeEvictions:
@@ -196,11 +216,20 @@ func (n *node) findLoss(ctx context.Context, host string) probeResult {
 		names = namesExcept(names, []string{probePod})
 	}
 	for result := range n.runProbes(ctx, host, names) {
-		if loss := n.probes.asLoss(result); loss.err != nil {
+		if loss := n.probes.judge(result); loss.err != nil {
 			return loss
 		}
 	}
 	return probeResult{}
+}
+
+// judge is asLoss for a result that may end the probes.
+func (p *probes) judge(result probeResult) probeResult {
+	if result.err == nil && !slices.Contains(p.confirmed, result.name) {
+		p.confirmed = append(p.confirmed, result.name)
+	}
+
+	return p.asLoss(result)
 }
 
 // asLoss returns the zero value unless a result counts against the node. The Service for DNS only goes when somebody removes it.
@@ -254,8 +283,11 @@ func (n *node) recordProbes(ctx context.Context) error {
 		return nil
 	}
 	var drift Drift
-	if r.Component == componentStaged {
+	switch {
+	case r.Component == componentStaged:
 		drift = n.r.o.Configs.Drift(ctx, r.Node, r.Host, r.Target.String())
+	case r.Component == ComponentManifests && n.r.o.Software.kind().Configures: // they have kube-proxy and the CNI
+		drift.Observers = map[machineconfig.Observer][]string{machineconfig.ObserveTraffic: nil}
 	}
 	if err := n.probeBefore(ctx, drift); err != nil {
 		return err
@@ -294,7 +326,7 @@ func (n *node) probePodAhead(ctx context.Context, isReady bool) {
 	case !isReady:
 		p.podPassedAhead = false
 	case !p.podPassedAhead:
-		isLoss := func(result probeResult) bool { return p.asLoss(result).err != nil }
+		isLoss := func(result probeResult) bool { return p.judge(result).err != nil }
 		p.podPassedAhead = !slices.ContainsFunc(n.probeWithPod(ctx, n.record.Host), isLoss)
 	}
 }

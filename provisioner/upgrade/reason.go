@@ -105,7 +105,7 @@ const (
 	CodeDowntime          Code = "downtime"                   // these workloads have one Ready pod, have all their pods on one node, are VMs that do not migrate, are StatefulSets that will lose their majority, or are not awaited. In a result, they have not come back
 	CodeHardwareFault     Code = "hardware-fault"             // the BMC of the node reports a faulty part; the message names it
 	CodeBIOSPending       Code = "bios-settings-pending"      // the BIOS of the node has settings that take effect in its next POST, which a kexec skips
-	CodeStorageDegraded   Code = "storage-degraded"           // data of Rook, Longhorn or Piraeus lacks a copy, or its state cannot be read. A job that has begun waits for it
+	CodeStorageDegraded   Code = "storage-degraded"           // data of Rook, Longhorn, Piraeus or CloudNativePG lacks a copy, or its state cannot be read. A job that has begun waits for it
 	CodeSingleNode        Code = "single-node"                // the node is the only control plane
 	CodeCanaryUnknown     Code = "canary-unknown"             // a canary is not a node of the cluster, or would be skipped
 	CodeCanaryHeld        Code = "canary-held"                // a canary has pods that cannot be evicted
@@ -171,6 +171,8 @@ const (
 	// These codes say what a change of machine configs has left without an effect.
 	CodePending          Code = "pending"           // nodes have a key of their machine config, but it has had no effect yet; the message says what it needs
 	CodeNotVerified      Code = "not-verified"      // try mode has no check for the effect of these keys, the probe pod cannot run, or nothing checks some storage
+	CodeProbed           Code = "probed"            // what the nodes could still do after their new config
+	CodeNotProbed        Code = "not-probed"        // what no probe has tried after the new config
 	CodeTwoCommits       Code = "manifests-last"    // the rollout changes both the kubelet and the manifests, which reach the cluster after the workers
 	CodeManifestsSkipped Code = "manifests-skipped" // the rollout does not apply the manifests, so their changes stay pending
 )
@@ -305,6 +307,8 @@ var reasons = map[Code]reason{
 	CodeStalePods:     {ScopeNote, advice.Text("restart them; a pod that reloads its CA and its token needs nothing")},
 
 	CodePending:          {ScopeNote, advice.Format("%s shows it until then", advice.ConfigDiff.OnCluster())},
+	CodeProbed:           {ScopeNote, advice.Text("nothing")},
+	CodeNotProbed:        {ScopeNote, advice.Text("check what matters to you, or add a check to upgrade.checks")},
 	CodeNotVerified:      {ScopeNote, advice.Text("check their effect yourself, or add a check to upgrade.checks")},
 	CodeTwoCommits:       {ScopeNote, advice.Text("if the kubelet needs one of the manifests, such as an approver for its certificates, apply that in a commit of its own first")},
 	CodeManifestsSkipped: {ScopeNote, advice.Format("apply them later with %s, on all control planes", advice.ConfigApply.OnCluster("--manifests", "apply"))},

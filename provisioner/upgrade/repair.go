@@ -73,6 +73,9 @@ func checkRepair(p planner, m Machine, _ *PlanNode) []Finding {
 		return []Finding{f}
 	}
 	text := "this is a repair: it goes first and alone, even if the cluster is unhealthy or a check fails; other nodes wait until the cluster is healthy"
+	if m.repairsQuorum {
+		text = "etcd has no leader, so this change without a reboot goes to each control plane in turn; other nodes wait until the cluster is healthy"
+	}
 	if m.recovers {
 		text = "it has not come back from an upgrade, so its BMC power cycles it into a network boot, and it installs that version again; it keeps its config and its data"
 	}
@@ -100,14 +103,7 @@ func (p planner) allowRepairs(plan *Plan) {
 	repaired := plan.repaired()
 	if len(repaired) == 0 {
 		for _, n := range plan.with(ActionUpgrade) {
-			i := slices.IndexFunc(n.Findings, func(f Finding) bool { return f.Code == CodeNotRunning || f.Code == CodeNotReady })
-			switch {
-			case i < 0:
-			case len(n.Keys) > 0:
-				n.Findings[i].Hint += repairAlone(p.Cluster, n.machine)
-			case p.Software == SoftwareTalos && len(n.Stops) > 0:
-				n.Findings[i].Hint += "; if its Talos version is the cause, upgrade it alone with " + advice.Upgrade.Of(p.Cluster, n.Node).With("--to", p.Target.String()).Inline()
-			}
+			p.offerRepair(n)
 		}
 		return
 	}
@@ -122,8 +118,24 @@ func (p planner) allowRepairs(plan *Plan) {
 	for _, n := range plan.Nodes {
 		waive(n.Findings)
 	}
-	if first, _ := plan.node(repaired[0]); first.Role == ControlPlane {
+	if first, _ := plan.node(repaired[0]); first.Role == ControlPlane && !first.machine.repairsQuorum {
 		plan.Findings = append(plan.Findings, quorumFindings(p.Survey, p.Cluster, first.Node, first.machine.Running, len(first.Stops) > 0, p.MaxRaftLag)...)
+	}
+}
+
+// offerRepair adds the command for a repair to the finding that a node is unhealthy.
+func (p planner) offerRepair(n PlanNode) {
+	i := slices.IndexFunc(n.Findings, func(f Finding) bool { return f.Code == CodeNotRunning || f.Code == CodeNotReady })
+
+	switch {
+	case i < 0:
+	case p.lacksLeader() && n.machine.mayRepairQuorum():
+		n.Findings[i].Hint += "; if their config is the cause, repair the control planes with " + advice.ConfigApply.Of(p.Cluster).Inline()
+	case len(n.Keys) > 0:
+		n.Findings[i].Hint += repairAlone(p.Cluster, n.machine)
+	case p.Software == SoftwareTalos && len(n.Stops) > 0:
+		upgrade := advice.Upgrade.Of(p.Cluster, n.Node).With("--to", p.Target.String())
+		n.Findings[i].Hint += "; if its Talos version is the cause, upgrade it alone with " + upgrade.Inline()
 	}
 }
 

@@ -25,11 +25,44 @@ func (r *Runner) findRepairs(ctx context.Context, s Survey) {
 			continue
 		}
 		m.relieves = s.Etcd.NoSpace() && m.Running.Role == ControlPlane && m.Drift.RaisesEtcdQuota && !m.InFlight
+		m.repairsQuorum = r.isQuorumRepair(s, *m)
 		undoesHarm := r.curesPreemptedTurn(s, *m) || r.replacesUnconfirmed(ctx, s, *m)
-		if m.relieves || undoesHarm || len(differing) == 1 && r.isRequestedRepair(s, *m) {
+		if m.relieves || m.repairsQuorum || undoesHarm || len(differing) == 1 && r.isRequestedRepair(s, *m) {
 			m.repair, m.InFlight = true, false
 		}
 	}
+}
+
+// isQuorumRepair reports whether a person sends a control plane a config without a reboot, because etcd has no leader. It stays
+// one when the first repair has brought a leader back, because the others may still be cut off from each other.
+func (r *Runner) isQuorumRepair(s Survey, m Machine) bool {
+	if r.o.Automatic || r.o.Rotation != nil || !m.mayRepairQuorum() {
+		return false
+	}
+
+	return s.lacksLeader() || r.hasApproved(m.Name, m.Running.Facts.UUID, approval.QuorumRepair)
+}
+
+func (m Machine) mayRepairQuorum() bool {
+	return m.Running.Role == ControlPlane && !m.Installing && !m.Drift.Reboot && (m.Drift.Live || m.Drift.ResetsMTU)
+}
+
+// lacksLeader reports whether etcd runs somewhere, and no control plane knows a leader. If all of them only fail to tell, a
+// Kubernetes API that works shows that there is one (I14).
+func (s Survey) lacksLeader() bool {
+	isTold := false
+
+	for _, status := range s.Etcd.Status {
+		if status.Leader != 0 {
+			return false
+		}
+
+		isTold = isTold || status.Err == nil
+	}
+
+	runsEtcd := slices.ContainsFunc(s.Machines, func(m Machine) bool { return m.Running.Etcd.State == "Running" })
+
+	return isTold || (runsEtcd && s.KubernetesErr != nil)
 }
 
 // differs reports whether the rollout has a new turn for a node. An upgrade continues a turn that it has begun.
@@ -123,12 +156,18 @@ func (r *Runner) recall(ctx context.Context, last Run) (err error) {
 
 // mayRepair reports whether the run has not begun, or its approved plan has the repair of a node (I18).
 func (r *Runner) mayRepair(m Machine) bool {
+	return r.currentRun().Approved == nil || r.hasApproved(m.Name, m.Running.Facts.UUID, approval.Repair)
+}
+
+func (r *Runner) hasApproved(node, uuid string, change approval.Change) bool {
 	approved := r.currentRun().Approved
 	if approved == nil {
-		return true
+		return false
 	}
-	entry, _ := approved.Find(m.Name, m.Running.Facts.UUID)
-	return slices.Contains(entry.Changes, approval.Repair)
+
+	entry, _ := approved.Find(node, uuid)
+
+	return slices.Contains(entry.Changes, change)
 }
 
 // lastRecord returns the record of a node in this run, or else in the one that recall has read.

@@ -22,7 +22,7 @@ func (r *Runner) Run(ctx context.Context) (result Result, err error) {
 	return r.Carry(ctx, func(ctx context.Context, _ []Record) ([]Record, []Finding, error) {
 		e := rollout{Runner: r, running: map[string]Task{}, ended: make(chan outcome), finished: map[taskKey]bool{}}
 		found, err := e.rollOut(ctx)
-		return r.records(), append(found, r.unrecovered.list()...), err
+		return r.records(), slices.Concat(found, r.unrecovered.list(), r.coverage.describe()), err
 	})
 }
 

@@ -39,6 +39,7 @@ type Runner struct {
 
 	// unrecovered has the workloads that turns have left down.
 	unrecovered resultNotes
+	coverage    coverage
 	// drains is nil outside of Run.
 	drains *drainChecks
 

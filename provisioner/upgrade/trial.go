@@ -120,13 +120,25 @@ func endTrial(ctx context.Context, n *node) (transition, error) {
 		t.Message, t.Change = "rolled back, because "+err.Error(), func(r *Record) { r.Tried, r.TryEnds = time.Time{}, time.Time{} }
 		return t, errGive
 	case errors.Is(err, errUnhealthy):
-		f := &failure{verdict: VerdictUndone, err: fmt.Errorf("%w; it has rolled back to its previous config, and responds at %s%s", err, back, left)}
-		if left != "" {
-			f.hint = advice.Format("%s; %s", remedies[VerdictUndone].hint, leftoversHint)
-		}
-		return transition{}, f
+		return transition{}, n.describeRollback(ctx, err, back, left)
 	}
 	return transition{}, Failure(VerdictConfig, "confirm its new config: %w", err)
+}
+
+func (n *node) describeRollback(ctx context.Context, cause error, host, leftovers string) *failure {
+	kept := n.describeKeptSettings(ctx, host)
+	err := fmt.Errorf("%w; it has rolled back to its previous config, and responds at %s%s%s", cause, host, leftovers, kept)
+	f := &failure{verdict: VerdictUndone, err: err, hint: remedies[VerdictUndone].hint}
+
+	if leftovers != "" {
+		f.hint = advice.Format("%s; %s", f.hint, leftoversHint)
+	}
+	if kept != "" {
+		reboot := advice.Reboot.Of(n.r.o.Cluster, n.record.Node)
+		f.hint = advice.Format("%s; to end what its kernel keeps, run %s", f.hint, advice.Text(reboot.Inline()))
+	}
+
+	return f
 }
 
 // summarizeFailure leaves the quoted logs to the result of the node.

@@ -217,7 +217,7 @@ func (t *trial) unsetParams(now talos.Effects) string {
 	if len(unset) == 0 {
 		return ""
 	}
-	return "its kernel does not have " + strings.Join(unset, ", ") + ", or rejects the value"
+	return "its kernel does not have " + strings.Join(unset, ", ") + ": it rejects the value, or a program such as the CNI overwrites it"
 }
 
 // unassignedAddresses names the addresses that the trial has added, and that no link has.

@@ -196,13 +196,14 @@ func (e examination) describeNoQuorum(nodes []Node) Diagnosis {
 	}
 
 	logs := advice.ByHand("check `talosctl logs etcd` on the control planes, and the network between them").If("if it stays so")
+	repair := advice.ConfigApply.Of(e.Cluster).Run().After("revert it in the inventory").If("if a change of their network came before")
 	restore := adviseRestore().If("if most of them have lost their data")
 
 	return Diagnosis{
 		Summary:  "etcd has no quorum",
 		Evidence: []string{"No control plane reports a leader. After a cold start, the election takes some minutes."},
 		Next:     e.awaitHealth(),
-		Instead:  []advice.Step{logs, restore},
+		Instead:  []advice.Step{logs, repair, restore},
 	}
 }
 

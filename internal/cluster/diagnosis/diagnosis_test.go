@@ -307,7 +307,7 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 		},
 		"all control planes have lost their disks": {
 			[]node{maintenance, maintenance, maintenance, healthy},
-			answer{diagnosis.NoQuorum, "provision cluster health prod --timeout 10m", nil},
+			answer{diagnosis.NoQuorum, "provision cluster health prod --timeout 10m", []advice.Verb{advice.ConfigApply}},
 		},
 		"a control plane that has missed a restore stays off": {
 			[]node{healthy, healthy, stale, healthy},

@@ -12,6 +12,9 @@ import (
 // in the record of a node begins with it if that has ended a wait.
 var ErrReverted = errors.New("the inventory took the change back before it was confirmed")
 
+// ComponentMTU is the component of the task that sets an MTU back before it leaves the machine config.
+const ComponentMTU = "MTU"
+
 // SandboxReader is a Talos that tells which image a node needs for every pod.
 type SandboxReader interface {
 	SandboxImage(ctx context.Context, host string) (string, error)
@@ -37,7 +40,7 @@ type MachineExaminer interface {
 // PodProber is a Kubernetes that shows whether a node can do its work.
 type PodProber interface {
 	// RunProbePod returns a *podprobe.Error unless a new pod starts on the node. For one that does, it joins
-	// podprobe.ErrUnreachable and a podprobe.LookupError, as far as they apply.
+	// podprobe.ErrUnreachable, a podprobe.LookupError and podprobe.PathErrors, as far as they apply.
 	RunProbePod(ctx context.Context, probe podprobe.Pod) error
 	NodeStatus(ctx context.Context, node string) (podprobe.NodeStatus, error)
 }

@@ -70,6 +70,8 @@ const (
 	WipeData Change = "wipe of data disks"
 	// Repair allows a change although the cluster is unhealthy.
 	Repair Change = "repair"
+	// QuorumRepair allows a config without a reboot on a control plane that etcd may need, because etcd had no leader.
+	QuorumRepair Change = "repair of the quorum"
 )
 
 // Risk is something that needs a permission of its own. Its value is the name of the flag that accepts it.

@@ -14,7 +14,9 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/config/drift"
+	"github.com/talos-provision/provision/internal/config/scheduling"
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -91,6 +93,10 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 	d := upgrade.Drift{Keys: machineconfig.Describe(found.Keys), Live: found.Live.Data() != nil, Reboot: found.NeedsReboot(), Digest: digest, NewHost: found.NewHost}
 	d.RestartsAPI, d.Quick, d.RaisesEtcdQuota, d.Observers = found.RestartsAPI, found.Quick, found.RaisesEtcdQuota, found.Observers
 	d.NotCompared = found.NotCompared
+	d.ResetsMTU = found.MTUReset.Data() != nil
+	d.NodeChange = found.NodeChange
+	d.MayBreakScheduling = len(c.consent.of(name, digest, []string{scheduling.Breaking})) > 0
+	d.RestrictsPort = found.Whole.RestrictsPort
 	if d.NewHoldings, d.BesidesSecrets = found.Holdings, found.BesidesSecrets; err == nil {
 		d.Holdings = found.Active.Holdings
 	}
@@ -140,8 +146,12 @@ func (c *nodeConfigs) Send(ctx context.Context, r upgrade.Record, mode talos.App
 		host = cmp.Or(r.NewHost, host)
 	}
 	admin, found, digest, err := c.compare(ctx, r.Node, host)
-	config := map[talos.ApplyMode]machineconfig.Config{talos.ApplyTry: found.Live, talos.ApplyNow: found.Active, talos.ApplyStaged: found.Whole}[mode]
-	switch pending := found.Live.Data() != nil; {
+	next := found.Live
+	if r.Component == rolloutapi.ComponentMTU {
+		next = found.MTUReset
+	}
+	config := map[talos.ApplyMode]machineconfig.Config{talos.ApplyTry: next, talos.ApplyNow: found.Active, talos.ApplyStaged: found.Whole}[mode]
+	switch pending := next.Data() != nil; {
 	case err != nil:
 		return err
 	case digest != r.Config:

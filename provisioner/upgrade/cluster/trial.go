@@ -2,12 +2,15 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/clients"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -43,6 +46,54 @@ func (c *nodeConfigs) Remember(ctx context.Context, r upgrade.Record) (string, e
 	return digestOf(active), nil
 }
 
+// resetMTUs returns an error once it has sent the reset, so that Talos has the time until the next call to carry that out. It uses
+// try mode, because the reset still has the other keys that have failed, and must not be stored.
+func resetMTUs(ctx context.Context, admin clients.Talos, host string, active, previous []byte) error {
+	const longest = 10 * time.Minute
+
+	reset := compareTexts(active, previous).MTUReset.Data()
+	if reset == nil {
+		return nil
+	}
+
+	return cmp.Or(admin.Reconfigure(ctx, host, reset, talos.ApplyTry, longest), errors.New("its MTU is being set back"))
+}
+
+// compareTexts returns no drift for a config that cannot be read, which must not keep a node from its rollback.
+func compareTexts(from, to []byte) machineconfig.Drift {
+	running, errRunning := machineconfig.Parse(from)
+	wanted, errWanted := machineconfig.Parse(to)
+
+	if errRunning != nil || errWanted != nil {
+		return machineconfig.Drift{}
+	}
+
+	d, _ := machineconfig.Compare(running, wanted)
+
+	return d
+}
+
+// ListKeptKeys returns the keys of a node's trial that need no reboot to come, and one to go.
+func (c *nodeConfigs) ListKeptKeys(node string) (paths []string) {
+	stored, _ := c.previous.Load(node)
+
+	before, known := stored.(previousConfigs)
+	if !known {
+		return nil
+	}
+
+	wanted, _ := c.wanted[node]() // its trial has read it
+	tried := compareTexts(before.active, wanted.Data()).Live
+
+	for _, key := range compareTexts(tried.Data(), before.active).Keys {
+		if key.Reboot {
+			paths = append(paths, key.Path)
+		}
+	}
+
+	return paths
+}
+
 // Restore returns nil when the node runs the config that the record names as its previous one.
 //
 // It does not try that config, because the new timer would bring the bad one back. Every other mode stops the timer, up to
@@ -60,6 +111,9 @@ func (c *nodeConfigs) Restore(ctx context.Context, r upgrade.Record, host string
 	if digestOf(active) != r.Previous {
 		if digestOf(before.active) != r.Previous {
 			return errors.New("it does not report its previous config")
+		}
+		if err := resetMTUs(ctx, admin, host, active, before.active); err != nil {
+			return err
 		}
 		if err := admin.Reconfigure(ctx, host, before.active, talos.ApplyNow, 0); err != nil {
 			return err

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,6 +32,39 @@ func (n *twoConfigs) Reconfigure(_ context.Context, _ string, data []byte, mode 
 	return nil
 }
 
+func newConfigsOf(ctx context.Context, node *twoConfigs) *nodeConfigs {
+	set := clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return node }}
+	o := Options{Simulated: &set, Tree: &inventory.Tree{Nodes: []inventory.Node{{Cluster: "prod", Name: "w-1"}}}}
+	o.Request.Cluster = "prod"
+
+	return &nodeConfigs{u: newUpgrade(ctx, o)}
+}
+
+func TestI21ARollbackSetsAnMTUBackBeforeItRemovesTheKey(t *testing.T) {
+	t.Parallel()
+
+	const previous = "version: v1alpha1\nmachine: {type: worker}\n---\napiVersion: v1alpha1\nkind: LinkConfig\nname: eth0\nup: true\n"
+
+	node := &twoConfigs{active: []byte(previous)}
+	c := newConfigsOf(t.Context(), node)
+	r := upgrade.Record{Node: "w-1"}
+
+	var err error
+	if r.Previous, err = c.Remember(t.Context(), r); err != nil {
+		t.Fatal(err)
+	}
+
+	node.active = []byte(previous + "mtu: 9000\n")
+
+	if err := c.Restore(t.Context(), r, ""); err == nil || !strings.Contains(string(node.active), "mtu: 1500") {
+		t.Fatalf("the first call sent %q: %v", node.sent, err)
+	}
+
+	if err := c.Restore(t.Context(), r, ""); err != nil || string(node.active) != previous || !strings.HasPrefix(node.sent[0], string(talos.ApplyTry)) {
+		t.Errorf("the node got %q: %v", node.sent, err)
+	}
+}
+
 func TestARollbackOnlyActivatesWhatWasActiveBefore(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -46,10 +80,7 @@ func TestARollbackOnlyActivatesWhatWasActiveBefore(t *testing.T) {
 	} {
 		node := &twoConfigs{active: []byte("old"), stored: tc.stored}
 		ctx := t.Context()
-		set := clients.Set{Talos: func(inventory.Node, func(identity.Facts) error) clients.Talos { return node }}
-		o := Options{Simulated: &set, Tree: &inventory.Tree{Nodes: []inventory.Node{{Cluster: "prod", Name: "w-1"}}}}
-		o.Request.Cluster = "prod"
-		c, r := &nodeConfigs{u: newUpgrade(ctx, o)}, upgrade.Record{Node: "w-1"}
+		c, r := newConfigsOf(ctx, node), upgrade.Record{Node: "w-1"}
 		var err error
 		if r.Previous, err = c.Remember(ctx, r); err != nil {
 			t.Fatal(err)
