@@ -165,7 +165,7 @@ screenshots: deps ## The manual's pictures of the dashboard into docs/images/, a
 bench: ## Run the benchmarks
 	go test -run '^$$' -bench . -benchmem ./...
 
-bench-boot: ## Measure DHCP beside Kea and dnsmasq, and HTTP beside nginx (root; 5 minutes of a quiet machine)
+bench-boot: ## Measure DHCP beside Kea and dnsmasq, and HTTP beside nginx (root; six minutes of a quiet machine)
 	sh e2e/bench/deps.sh
 	go run ./e2e/bench $(BENCHFLAGS)
 

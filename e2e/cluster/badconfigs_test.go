@@ -18,7 +18,7 @@ const applyConfigs = "sudo provision config apply --cluster prod"
 func TestBadConfigsOfControlPlanesAreRefusedRolledBackOrRepaired(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 3, Contract: taloslab.PreviousContract}, firewallWithoutEtcd, crashingAPIServer, crashingEtcd, newControlPlaneAddress)
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 3, Contract: taloslab.PreviousContract}, firewallWithoutEtcd, crashingAPIServer, crashingEtcd, newControlPlaneAddress, coldStart)
 }
 
 func TestBadConfigsOfAWorkerAreRefusedOrRolledBack(t *testing.T) {
@@ -26,7 +26,7 @@ func TestBadConfigsOfAWorkerAreRefusedOrRolledBack(t *testing.T) {
 	t.Parallel()
 	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.PreviousContract},
 		etcdWithoutSpace, failingControllerBesideANewManifest, mirrorWithoutImages, kubeletCertificateWithoutApprover,
-		hostnameOfAnother, unknownSysctl, refusedLabels, killedInATrial)
+		hostnameOfAnother, unknownSysctl, refusedLabels, killedInATrial, coldStart)
 }
 
 // untouched returns a function that fails the test if a node has stored another config since, or has booted.

@@ -39,7 +39,7 @@ func TestI21KeysTakeEffectOnRealTalosWhenTheTableSays(t *testing.T) {
 	slow(t)
 	t.Parallel()
 	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, TwoNetworks: true, Contract: taloslab.PreviousContract},
-		effectNow, effectAtRegistration, effectAfterReboot, effectWithManifests, effectPending, effectBreaking)
+		effectNow, effectAtRegistration, effectAfterReboot, effectWithManifests, effectPending, effectBreaking, coldStart)
 }
 
 // shell returns the standard output of a line that must succeed.

@@ -156,11 +156,16 @@ postgresql() {
 	chmod -R a+rX "$2"
 }
 
-# The real image of the kubelet is a Debian (Dockerfile of siderolabs/kubelet), so it has dash and getent. kube-proxy calls nft.
+# The real image of the kubelet is a Debian (Dockerfile of siderolabs/kubelet), so it has dash, getent and perl-base. kube-proxy calls nft.
 images() {
 	local library
 	install -D /bin/dash "$1/kubelet/usr/bin/sh"
 	install /usr/bin/getent "$1/kubelet/usr/bin/"
+	install /usr/bin/perl "$1/kubelet/usr/bin/"
+	cp -R --parents /usr/lib/x86_64-linux-gnu/perl-base "$1/kubelet"
+	for library in $(ldd /usr/bin/perl | grep -oE '\s/(usr/)?lib\S*'); do
+		install -D "$library" "$1/kubelet/usr${library#/usr}"
+	done
 	install -D /usr/sbin/nft "$1/kube-proxy/usr/bin/nft"
 	for library in $(ldd /usr/sbin/nft | grep -oE '\s/(usr/)?lib\S*'); do
 		install -D "$library" "$1/kube-proxy/usr${library#/usr}"
