@@ -124,7 +124,7 @@ func finish(ctx context.Context, n *node) (transition, error) {
 	if err := n.awaitFit(ctx); err != nil {
 		return transition{}, err
 	}
-	n.noteCoverage()
+	n.noteCoverage(ctx)
 	if n.over = true; n.record.More {
 		return transition{State: Gated, Message: "runs " + n.record.part()}, nil
 	}

@@ -1,10 +1,14 @@
 package upgrade
 
 import (
+	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // No probe finds every mistake, so the result of a config rollout says what was checked, and what was not (I21).
@@ -27,17 +31,24 @@ var neverChecked = []string{"a cold start", "other traffic", "what applications 
 type coverage struct {
 	mu     sync.Mutex
 	passed map[string][]string
+	// raised has the nodes that have got each larger MTU.
+	raised map[uint32][]string
 }
 
-func (c *coverage) add(node string, probes []string) {
+func (c *coverage) add(node string, probes []string, raisedMTU uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	if c.passed == nil {
 		c.passed = map[string][]string{}
+		c.raised = map[uint32][]string{}
 	}
 
 	c.passed[node] = append(c.passed[node], probes...)
+
+	if raisedMTU > 0 {
+		c.raised[raisedMTU] = append(c.raised[raisedMTU], node)
+	}
 }
 
 // describe returns nothing if no node has kept a change.
@@ -64,6 +75,12 @@ func (c *coverage) describe() []Finding {
 		}
 	}
 
+	for _, mtu := range slices.Sorted(maps.Keys(c.raised)) {
+		if nodes := c.raised[mtu]; len(nodes) == 1 { // two nodes agree on the smaller of their MTUs
+			unchecked = append(unchecked, fmt.Sprintf("the MTU %d (only %s has got it)", mtu, nodes[0]))
+		}
+	}
+
 	return []Finding{
 		{Code: CodeProbed, Blocks: ScopeNote, Text: "checked: " + strings.Join(checked, ", ")},
 		{Code: CodeNotProbed, Blocks: ScopeNote, Text: "not checked: " + strings.Join(slices.Concat(unchecked, neverChecked), ", ")},
@@ -81,7 +98,7 @@ func (c *coverage) countNodes(probe string) (nodes int) {
 }
 
 // noteCoverage is called when a node has kept its config. A rotation ends with checks of its own.
-func (n *node) noteCoverage() {
+func (n *node) noteCoverage(ctx context.Context) {
 	if !n.r.o.Software.kind().Configures || n.r.o.Rotation != nil {
 		return
 	}
@@ -91,5 +108,23 @@ func (n *node) noteCoverage() {
 		confirmed = n.probes.confirmed
 	}
 
-	n.r.coverage.add(n.record.Node, confirmed)
+	n.r.coverage.add(n.record.Node, confirmed, n.findRaisedMTU(ctx))
+}
+
+// findRaisedMTU returns the largest MTU to which a trial has raised a link above that of plain Ethernet, or 0.
+func (n *node) findRaisedMTU(ctx context.Context) (largest uint32) {
+	const ethernetMTU = 1500
+
+	if n.trial == nil || n.probes == nil || !n.probes.uses(machineconfig.ObserveTraffic) {
+		return 0
+	}
+
+	now, _ := n.r.effects(ctx, n.record.Host) // it has just responded
+	for link, mtu := range now.MTUs {
+		if mtu > max(ethernetMTU, n.trial.before.MTUs[link]) {
+			largest = max(largest, mtu)
+		}
+	}
+
+	return largest
 }

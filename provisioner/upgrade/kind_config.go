@@ -133,6 +133,9 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 			r.More = true
 			r.NewHost = ""
 		}
+		if r.Disruption == DisruptionTrial {
+			r.inheritTrial(k.r.lastRecord(p.machine))
+		}
 	})
 	inWaves, workers := plan.inWaves(), plan.Workers()
 	for i, t := range tasks {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
@@ -290,4 +291,32 @@ func TestTheProbesKeepTheNamesThatRecordsStore(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Two nodes agree on the smaller of their MTUs.
+func TestI21ALargerMTUOfASingleNodeIsNamedAsNotChecked(t *testing.T) {
+	t.Parallel()
+
+	for _, isSingle := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			n, o := newNetwork(t)
+			n.x.report = func(b *box, isChanged bool, _ time.Duration) talos.Effects {
+				if isChanged && (b.Name == "w-1" || !isSingle) {
+					return talos.Effects{MTUs: map[string]uint32{"eth0": 9000}}
+				}
+
+				return talos.Effects{MTUs: map[string]uint32{"eth0": 1500}}
+			}
+
+			_, result, err := applyPlan(n.world, o)
+			n.x.wantKept(err)
+
+			isNamed := slices.ContainsFunc(result.Findings, func(f upgrade.Finding) bool {
+				return f.Code == upgrade.CodeNotProbed && strings.Contains(f.Text, "9000") && strings.Contains(f.Text, "w-1")
+			})
+			if isNamed != isSingle {
+				t.Errorf("with a single node (%t), the result has %v", isSingle, result.Findings)
+			}
+		})
+	}
 }

@@ -195,6 +195,7 @@ func (r *Runner) asRepair(m Machine, record *Record) {
 	case r.o.NoDrain:
 	case k != nil && k.Ours:
 		record.KubernetesName, record.Cordoned = k.Name, true
+	case m.repairsQuorum && !r.lastRecord(m).Cordoned: // it is not drained
 	case k == nil && !m.Running.Kubernetes.Unregistered: // the API may be down, and an uncordon only removes our own cordon
 		record.KubernetesName, record.Cordoned = m.Running.Kubernetes.Name, m.Running.Kubernetes.Name != ""
 	}

@@ -16,9 +16,12 @@ import (
 func (r *Runner) findRepairs(ctx context.Context, s Survey) {
 	var differing []*Machine
 	for i := range s.Machines {
-		if m := &s.Machines[i]; r.differs(*m) && m.Held == "" {
+		m := &s.Machines[i]
+		if r.differs(*m) && m.Held == "" {
 			differing = append(differing, m)
 		}
+
+		m.repairsQuorum = m.InFlight && r.continuesQuorumRepair(*m) // in try mode, it does not differ
 	}
 	for _, m := range differing {
 		if !r.mayRepair(*m) {
@@ -40,7 +43,19 @@ func (r *Runner) isQuorumRepair(s Survey, m Machine) bool {
 		return false
 	}
 
-	return s.lacksLeader() || r.hasApproved(m.Name, m.Running.Facts.UUID, approval.QuorumRepair)
+	return s.lacksLeader() || r.hasApproved(m.Name, m.Running.Facts.UUID, approval.QuorumRepair) || r.continuesQuorumRepair(m)
+}
+
+// continuesQuorumRepair reports whether an interrupted run was to send a node this very config while etcd had no leader.
+func (r *Runner) continuesQuorumRepair(m Machine) bool {
+	if r.continued == nil || m.Last.State == Upgraded {
+		return false
+	}
+
+	entry, _ := r.continued.Find(m.Name, m.Running.Facts.UUID)
+	isSameConfig := entry.Target == targetOf(r.o.Software.kind(), m.Drift.Digest, "")
+
+	return isSameConfig && slices.Contains(entry.Changes, approval.QuorumRepair)
 }
 
 func (m Machine) mayRepairQuorum() bool {

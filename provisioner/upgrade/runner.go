@@ -40,6 +40,8 @@ type Runner struct {
 	// unrecovered has the workloads that turns have left down.
 	unrecovered resultNotes
 	coverage    coverage
+	// continued is the approval of the unfinished run that a plan continues, or nil.
+	continued *approval.Plan
 	// drains is nil outside of Run.
 	drains *drainChecks
 
@@ -162,7 +164,7 @@ func unfinishedFinding(run Run) Finding {
 
 // loadUnfinished returns the cluster's unfinished run, or the zero Run. other is true if it has another kind or target.
 func (r *Runner) loadUnfinished(ctx context.Context) (run Run, other bool, err error) {
-	r.preempts = nil
+	r.preempts, r.continued = nil, nil
 	run, found, err := r.o.Store.Run(ctx, r.o.Cluster)
 	if err == nil {
 		err = r.recall(ctx, run)
@@ -178,6 +180,7 @@ func (r *Runner) loadUnfinished(ctx context.Context) (run Run, other bool, err e
 		return Run{}, false, err
 	}
 	if other = run.Software != r.o.Software || run.Target != r.o.Target; !other {
+		r.continued = run.Approved
 		_, err = r.loadRecords(ctx, run)
 	}
 	return run, other, err

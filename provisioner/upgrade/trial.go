@@ -26,6 +26,8 @@ type restorer interface {
 	Restore(ctx context.Context, r Record, host string) error
 }
 
+const awaitingInterruptedTrial = "waiting for Talos to roll back the interrupted try mode change"
+
 // restarting lets a trial of an earlier process run out, and begins again. Nobody has watched the node since, and a second
 // try on top of the first would make that one what the node goes back to.
 func restarting(step handler) handler {
@@ -33,7 +35,7 @@ func restarting(step handler) handler {
 		if !n.resumed || n.record.Tried.IsZero() {
 			return step(ctx, n)
 		}
-		if err := n.enterStep(ctx, lifecycle.Step(n.record.Step), "waiting for Talos to roll back the interrupted try mode change"+until(n.undone()), nil); err != nil {
+		if err := n.enterStep(ctx, lifecycle.Step(n.record.Step), awaitingInterruptedTrial+until(n.undone()), nil); err != nil {
 			return transition{}, err
 		}
 		host, err := n.awaitUndo(ctx)
@@ -168,6 +170,53 @@ func (n *node) restore(ctx context.Context, host string) error {
 		return errors.ErrUnsupported
 	}
 	return n.r.restorer.Restore(ctx, n.record, host)
+}
+
+// takeBackTrial reports whether the node of an interrupted turn runs the config from before its trial, so that no timer matters.
+func (r *Runner) takeBackTrial(ctx context.Context, record Record) bool {
+	if record.TryEnds.IsZero() {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, 2*r.o.Timeouts.Call+r.o.Timeouts.Poll)
+	defer cancel()
+
+	n := &node{r: r, record: record}
+	isRestored := func(host string) bool { return n.restore(ctx, host) == nil }
+
+	if slices.ContainsFunc(n.hosts(), isRestored) {
+		return true
+	}
+
+	// An MTU is set back in a step of its own.
+	return clock.Sleep(ctx, r.o.Timeouts.Poll) == nil && slices.ContainsFunc(n.hosts(), isRestored)
+}
+
+// inheritTrial lets the first record of a turn know the timer that an interrupted turn has left running.
+func (r *Record) inheritTrial(earlier Record) {
+	if earlier.State != Failed && time.Now().Before(earlier.TryEnds) {
+		r.TryEnds = earlier.TryEnds
+		r.Previous = earlier.Previous
+	}
+}
+
+// endInheritedTrial comes before a new trial, because Talos would roll that back to the config of the earlier one.
+func (n *node) endInheritedTrial(ctx context.Context) error {
+	if n.record.TryEnds.IsZero() {
+		return nil
+	}
+
+	if time.Now().Before(n.undone()) && !n.r.takeBackTrial(ctx, n.record) {
+		if err := n.enterStep(ctx, step(n.record.Step), awaitingInterruptedTrial+until(n.undone()), nil); err != nil {
+			return err
+		}
+
+		if err := clock.Sleep(ctx, time.Until(n.undone())); err != nil {
+			return err
+		}
+	}
+
+	return n.enterStep(ctx, step(n.record.Step), "the interrupted try mode change is rolled back", func(r *Record) { r.TryEnds = time.Time{} })
 }
 
 // rollBack returns when the node has taken its previous config, or else when the timer has run out.

@@ -68,6 +68,10 @@ const (
 // left to the end of the turn.
 func watching(step handler) handler {
 	return func(ctx context.Context, n *node) (transition, error) {
+		if err := n.endInheritedTrial(ctx); err != nil {
+			return transition{}, err
+		}
+
 		limits := n.r.o.Timeouts
 		t := &trial{length: limits.Try, checks: map[string]time.Time{}, excused: map[string]int{}, failures: map[string]failureCount{}}
 		drift := n.r.o.Configs.Drift(ctx, n.record.Node, n.record.Host, n.record.Target.String())

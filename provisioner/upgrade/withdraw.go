@@ -41,9 +41,16 @@ func (r *Runner) Withdraw(ctx context.Context, id string) (Result, error) {
 // requireSettled returns an error unless another rollout can follow a run that is incomplete.
 func (r *Runner) requireSettled(ctx context.Context, run Run, records []Record) error {
 	for _, n := range records {
-		if until := r.busyUntil(ctx, n); time.Now().Before(until) {
+		until := r.busyUntil(ctx, n)
+
+		switch {
+		case !time.Now().Before(until), r.takeBackTrial(ctx, n):
+		case !n.TryEnds.IsZero():
+			return fmt.Errorf("%w: %s is in try mode until Talos rolls it back; try again after %s", ErrParked, n.Node, until.UTC().Format(time.RFC3339))
+		default:
 			return fmt.Errorf("%w: %s may be busy with its last order until %s", ErrParked, n.Node, until.UTC().Format(time.RFC3339))
 		}
+
 		if err := r.requireNoUnbooted(ctx, run, n); err != nil {
 			return err
 		}
