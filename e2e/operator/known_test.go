@@ -72,6 +72,11 @@ var knownDays = map[string]story{
 		{kind: kill, until: atRest},
 		{kind: hold, nodes: []string{"node-04"}},
 	}},
+	"a config change is killed in try mode, and reverted": {events: []event{
+		{kind: newPatch, until: atTrial, pauseAt: "node-04"},
+		{kind: kill, until: atRest},
+		{kind: revert},
+	}},
 	"a version without an installer is merged": {hasDaemon: true, events: []event{
 		{kind: badVersion, variant: true},
 	}},

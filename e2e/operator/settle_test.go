@@ -1,13 +1,18 @@
 package operator_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/testutil/clitest"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -188,8 +193,27 @@ func (p *pause) arm(w *world, e event) {
 		p.reached = func() bool { return p.endEarlier == nil && m.Disk.State().Version != "" && m.Runs() == fleet.NoSystem }
 		p.end = m.PauseDiskBoot()
 
+	case atTrial:
+		p.holdFirstTrial(w, w.machine(e.pauseAt))
+
 	case atRest, afterStep:
 	}
+}
+
+// holdFirstTrial delays the answer to the first config that a machine tries.
+func (p *pause) holdFirstTrial(w *world, m *fleet.Machine) {
+	var isTrying atomic.Bool
+
+	held, release := context.WithCancel(w.t.Context())
+
+	m.BeforeAnswer(func(r talosnode.ApplyRequest) {
+		if r.Mode == machine.ApplyConfigurationRequest_TRY && !r.DryRun && !isTrying.Swap(true) {
+			<-held.Done()
+		}
+	})
+
+	p.reached = func() bool { return p.endEarlier == nil && isTrying.Load() }
+	p.end = release
 }
 
 func (p *pause) isReached() bool { return p.reached != nil && p.reached() }

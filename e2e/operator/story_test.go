@@ -52,6 +52,8 @@ const (
 	atBoot moment = "the boot of"
 	// atInstalledBoot is the first boot of a node from its new installation. Only the known days have it.
 	atInstalledBoot moment = "the installed boot of"
+	// atTrial is when a node has taken a config in try mode. Only the known days have it.
+	atTrial moment = "the try mode of"
 	// atRest is when the fleet and the daemon have settled, and the operator has not reacted yet.
 	atRest moment = "rest"
 	// afterStep is after the operator's first reaction.
