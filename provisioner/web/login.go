@@ -136,14 +136,14 @@ func (s *Server) logout(w http.ResponseWriter, c *call) error {
 // sendToLogin sends an unknown caller to the login page, in a way that suits the request.
 func (s *Server) sendToLogin(w http.ResponseWriter, c *call, why error) error {
 	switch {
+	case acceptsSSE(c.Header):
+		return why
 	case c.Header.Get("Hx-Request") == "true": // a part of a page that is loaded by htmx
 		current, _ := url.Parse(c.Header.Get("Hx-Current-Url"))
 		if current == nil {
 			current = &url.URL{Path: "/"}
 		}
 		w.Header().Set("Hx-Redirect", loginURL(current.RequestURI()))
-		return why
-	case acceptsSSE(c.Header):
 		return why
 	case c.Method == http.MethodPost:
 		http.Redirect(w, c.Request, loginPath, http.StatusSeeOther)

@@ -73,17 +73,35 @@
     document.getElementById("live-word").textContent = text;
     document.getElementById("sign-in").hidden = state !== "out";
   }
-  document.addEventListener("htmx:sseMessage", function () {
+
+  // An update has one template for each element that it replaces.
+  function swapElements(live, html) {
+    const update = document.createElement("template");
+    update.innerHTML = html;
+
+    const swap = (element) => htmx.swap({ text: element.innerHTML, swap: "none", target: live, sourceElement: live });
+    return Promise.all(Array.from(update.content.children, swap));
+  }
+  document.addEventListener("update", async function (e) {
+    const live = e.target;
+    if (live.id !== "live") return; // the last update of a closed stream arrives at the document
+
     lastMessage = Date.now();
+    await swapElements(live, e.detail.data);
+
+    if (!live.isConnected) return;
     setState("live", "Live");
     showCopyButtons();
     unfoldAgain();
     updateAges();
   });
-  document.addEventListener("htmx:sseError", function () {
+
+  function showCut() {
+    lastMessage ||= Date.now(); // htmx does not repeat a first request that has failed, so the timer below must
     setState("cut", "Not live, reconnecting");
     checkLogin();
-  });
+  }
+  for (const failure of ["htmx:sse:error", "htmx:response:error", "htmx:error"]) document.addEventListener(failure, showCut);
 
   // A daemon that was restarted has forgotten all logins. Then reconnecting cannot work.
   function checkLogin() {
@@ -103,18 +121,25 @@
 
   // Browsers allow few connections to one server. Therefore a page disconnects when it is hidden or left. When
   // it connects again, the server sends everything.
-  var hiding = 0;
+  var hiding = 0, connection = null;
+  document.addEventListener("htmx:sse:after:connection", function (e) { connection = e.detail.connection; });
+
+  // htmx reconnects for as long as the element is in the page, so a copy takes its place.
+  function closeStream(live) {
+    const fresh = live.cloneNode(true);
+    live.replaceWith(fresh);
+    connection?.abortController.abort();
+    return fresh;
+  }
   function connect() {
     var live = document.getElementById("live");
     if (!live || !window.htmx) return;
-    var fresh = live.cloneNode(true);
-    live.replaceWith(fresh);
-    htmx.process(fresh);
+    htmx.process(closeStream(live));
   }
   function disconnect() {
     var live = document.getElementById("live");
     if (!live || !window.htmx) return;
-    htmx.trigger(live, "htmx:beforeCleanupElement", {});
+    closeStream(live);
     lastMessage = 0;
     setState("still", "Paused");
   }
