@@ -7,7 +7,7 @@ workflow:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
 
 default:
-  image: golang:1.26-bookworm
+  image: golang:1.27-bookworm
 
 # Debian has no micromamba, so this job hands it to the others.
 micromamba:

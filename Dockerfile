@@ -3,7 +3,7 @@
 #
 # GO_IMAGE and DEBIAN_IMAGE take a digest (NAME@sha256:…) where a build has to be
 # repeatable. If no registry is reachable, deploy/image/base.sh makes both.
-ARG GO_IMAGE=golang:1.26-trixie
+ARG GO_IMAGE=golang:1.27-trixie
 ARG DEBIAN_IMAGE=debian:trixie-slim
 
 # This stage builds the binary, and the programs that write the SBOM and the licences. All are

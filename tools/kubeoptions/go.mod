@@ -1,3 +1,3 @@
 module github.com/talos-provision/provision/tools/kubeoptions
 
-go 1.26.6
+go 1.27.0

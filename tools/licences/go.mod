@@ -1,5 +1,5 @@
 module github.com/talos-provision/provision/tools/licences
 
-go 1.26.6
+go 1.27.0
 
 require github.com/google/licensecheck v0.3.1

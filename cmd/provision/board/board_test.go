@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -147,7 +148,9 @@ func TestNoColorMeansNoColor(t *testing.T) {
 	if _, err := end(); err != nil {
 		t.Error(err)
 	}
-	if strings.Contains(text, "\x1b[3") || !strings.Contains(text, "✗") {
+
+	color := regexp.MustCompile(`\x1b\[(\d+;)*[349]\d[\d;]*m`)
+	if color.MatchString(text) || !strings.Contains(text, "✗") {
 		t.Errorf("without colours it is %q", text)
 	}
 }

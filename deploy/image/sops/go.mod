@@ -1,7 +1,7 @@
 // This module pins the sops of the container image and of the tests. None of it is linked into provision.
 module github.com/talos-provision/provision/deploy/image/sops
 
-go 1.26
+go 1.27.0
 
 tool github.com/getsops/sops/v3/cmd/sops
 

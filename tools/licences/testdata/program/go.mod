@@ -1,6 +1,6 @@
 module example.com/program
 
-go 1.26.6
+go 1.27.0
 
 require (
 	example.com/copyleft v1.0.0

@@ -1,5 +1,5 @@
 // Talos 1.14 and its etcd for the lab, built from their unmodified modules by ../../deps.sh.
-// Shared dependencies have the product's versions, so that their packages are compiled once.
+// The go line keeps the runtime defaults that Talos is released with. go-debug is raised, because Go 1.27 cannot compile Talos' version.
 module github.com/talos-provision/provision/e2e/internal/taloslab/modules/talos-1.14
 
 go 1.26.7
@@ -284,7 +284,7 @@ require (
 	github.com/siderolabs/go-circular v0.2.3 // indirect
 	github.com/siderolabs/go-cmd v0.2.1 // indirect
 	github.com/siderolabs/go-copy v0.1.0 // indirect
-	github.com/siderolabs/go-debug v0.6.2 // indirect
+	github.com/siderolabs/go-debug v0.6.3 // indirect
 	github.com/siderolabs/go-kmsg v0.1.6 // indirect
 	github.com/siderolabs/go-kubernetes v0.2.41 // indirect
 	github.com/siderolabs/go-loadbalancer v0.5.0 // indirect

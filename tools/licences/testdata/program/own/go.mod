@@ -1,3 +1,3 @@
 module example.com/own
 
-go 1.26.6
+go 1.27.0
