@@ -1,10 +1,13 @@
 // The real talosctl, for tests: a module of its own, because its dependencies
 // and replacements are none of the product's. See e2e/deps.sh.
 //
-// ethtool is not replaced by Talos' fork, whose additions talosctl does not call.
+// A module that both need has the same version in both, so that it is compiled once. For the same
+// reason ethtool is not replaced by Talos' fork, whose additions talosctl does not call.
 module github.com/talos-provision/provision/e2e/talosctl
 
 go 1.26.7
+
+toolchain go1.26.10
 
 // These are of Talos' own go.mod, whose replacements count in the main module only.
 replace (

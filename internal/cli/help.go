@@ -133,6 +133,26 @@ func flagsBelow(c *cobra.Command, heading string) *pflag.FlagSet {
 	return below
 }
 
+// plainValue hides that a flag is a switch, which pflag would mark with [=true|false] and a wider column.
+type plainValue struct{ pflag.Value }
+
+// formatFlags lists flags with their descriptions. With a width of 0, no line is wrapped.
+func formatFlags(flags *pflag.FlagSet, width int) string {
+	shown := pflag.NewFlagSet(flags.Name(), pflag.ContinueOnError)
+	shown.SortFlags = flags.SortFlags
+
+	flags.VisitAll(func(f *pflag.Flag) {
+		plain := *f
+		if f.Value.Type() == "bool" {
+			plain.Value = plainValue{f.Value}
+		}
+
+		shown.AddFlag(&plain)
+	})
+
+	return shown.FlagUsagesWrapped(width)
+}
+
 // printUsage prints the part of a command's help that follows its long text.
 func printUsage(c *cobra.Command) error {
 	var text strings.Builder
@@ -155,7 +175,7 @@ func printUsage(c *cobra.Command) error {
 		}
 	}
 	for _, heading := range listHeadings() {
-		section(heading, flagsBelow(c, heading).FlagUsages())
+		section(heading, formatFlags(flagsBelow(c, heading), 0))
 	}
 	if isGroup(c) {
 		fmt.Fprintf(&text, "\n`%s --help` shows the flags of a command.\n", line)

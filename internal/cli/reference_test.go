@@ -143,7 +143,7 @@ func referenceSection(c *cobra.Command) string {
 
 func flagBlock(flags *pflag.FlagSet) string {
 	const width = 100
-	return "\n```\n" + flags.FlagUsagesWrapped(width) + "```\n"
+	return "\n```\n" + formatFlags(flags, width) + "```\n"
 }
 
 // The help of a command is enough to learn it.
