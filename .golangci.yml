@@ -83,6 +83,9 @@ linters:
       # The emulated node takes what older versions of Talos take.
       - path: ^e2e/talosnode/
         text: SA1019
+      # Users' backups are encrypted to X25519 and SSH keys, which must keep working beside post-quantum ones.
+      - text: 'SA1019: filippo\.io/age.* not post-quantum'
+        linters: [staticcheck]
       # Tests, emulators and the generators of the manual are not shipped.
       - path: _test\.go$|^(e2e|docs|internal/testutil)/
         linters: [gosec]

@@ -34,7 +34,7 @@ type Budget struct {
 // AddBudget creates a budget with its status, or changes its status.
 func (a *API) AddBudget(ctx context.Context, b Budget) error {
 	b.Namespace = cmp.Or(b.Namespace, metav1.NamespaceDefault)
-	available := intstr.FromInt(b.MinAvailable)
+	available := intstr.FromInt32(int32(b.MinAvailable))
 	spec := policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: b.Match}, MinAvailable: &available}
 	if b.MaxUnavailable != "" {
 		unavailable := intstr.Parse(b.MaxUnavailable)

@@ -157,7 +157,7 @@ func TestRealDecoderErrorsAreKeptWithoutValues(t *testing.T) {
 		"unknown key":      {"version: v1alpha1\nmachine:\n  tokn: hunter2secret\n  install:\n    grubUseUKI: s3cr3t\n", []string{"unknown keys found during decoding", "tokn:", "grubUseUKI:"}, []string{"hunter2", "s3cr3t"}},
 		"wrong type":       {"version: v1alpha1\nmachine:\n  certSANs: hunter2secret\n", []string{"line 3"}, []string{"hunter2secret"}},
 		"wrong type below": {"version: v1alpha1\nmachine:\n  sysctls:\n    - hunter2secret\n", []string{"line 4"}, []string{"hunter2"}},
-		"broken YAML":      {"version: v1alpha1\nmachine:\n  token: 'hunter2secret\n", []string{"L3."}, []string{"hunter2"}},
+		"broken YAML":      {"version: v1alpha1\nmachine:\n  token: 'hunter2secret\n", []string{"line 4"}, []string{"hunter2"}},
 		"unknown anchor":   {"version: v1alpha1\nmachine:\n  token: *hunter2secret\n", []string{"anchor"}, []string{"hunter2"}},
 		"unknown kind":     {"apiVersion: v1alpha1\nkind: FutureConfig\npassword: hunter2secret\n", []string{"FutureConfig"}, []string{"hunter2"}},
 		"no kind":          {"apiVersion: v1alpha1\npassword: hunter2secret\n", []string{"password:"}, []string{"hunter2"}},
