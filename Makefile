@@ -37,7 +37,8 @@ LABSHARED := $(or $(filter 1 2 3,$(shell nproc 2>/dev/null)),4)
 UNWATCHED := $(addprefix crypto/internal/fips140/,bigmod edwards25519/... mlkem nistec/fiat sha3) regexp gopkg.in/yaml.v3 go.yaml.in/yaml/...
 export RACEFLAGS := $(foreach library,$(UNWATCHED),-gcflags=$(library)=-race=false)
 # By default, each process with the race detector sleeps for a second before it exits.
-RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0
+# The UNWATCHED libraries would use allocators that the race detector does not see, so reused memory would look like a race.
+RACE      := CGO_ENABLED=1 $(BUILD) GORACE=atexit_sleep_ms=0 GOEXPERIMENT=nosizespecializedmalloc
 # Do not add -exec, which turns the test cache off.
 RACETEST  := -race $(RACEFLAGS)
 GOTESTSUM := "$$($(STATIC) go tool -n -modfile=tools/gotestsum/go.mod gotestsum)" --format pkgname --format-hide-empty-pkg --hide-summary skipped
