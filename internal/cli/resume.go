@@ -225,7 +225,7 @@ func (r *resumption) liftAndCleanUp(ctx context.Context, d client) (err error) {
 		return err
 	}
 	if r.plan.Continues {
-		say(s.errOut, "the daemon continues the rollout; follow it with `%s`\n", s.flags.propose("watch"))
+		say(s.errOut, "the rollout goes on without a resume; follow it with `%s`\n", s.flags.propose("watch"))
 	}
 	if len(r.lifted) == 0 && !r.cleansUp() {
 		say(s.errOut, "%s is not suspended\n", s.flags.cluster)
