@@ -56,7 +56,9 @@ type probes struct {
 	// before is nil if an earlier process has made the change.
 	before       *podprobe.NodeStatus
 	failingSince time.Time
-	network      networkWatch
+	// lastLoss is the result of the last attempt that the timer has not cut off.
+	lastLoss probeResult
+	network  networkWatch
 	// lostEarlier are the probes that only count because they passed when the rollout began.
 	lostEarlier []string
 	// podPassedAhead is true if the probe pod has passed while the node was proving that it stays ready.
@@ -253,8 +255,13 @@ func (n *node) brokenProbe(ctx context.Context, host string) (problem string, fi
 	loss := n.findLoss(ctx, host)
 	if loss.err == nil {
 		p.failingSince = time.Time{}
+		p.lastLoss = probeResult{}
 		return "", false
 	}
+	if ctx.Err() != nil && p.lastLoss.err != nil { // the end of try mode fails whichever probe is running
+		return p.lastLoss.describeLoss(), false
+	}
+	p.lastLoss = loss
 	p.failingSince = cmp.Or(p.failingSince, began)
 	lasts := began.Sub(p.failingSince) >= probePatience*n.r.o.Timeouts.Poll
 	awaitsApprover := loss.name == probeKubelet && (p.uses(machineconfig.ObserveKubelet) || p.uses(machineconfig.ObserveAddresses))

@@ -320,3 +320,36 @@ func TestI21ALargerMTUOfASingleNodeIsNamedAsNotChecked(t *testing.T) {
 		})
 	}
 }
+
+// hangingKubelet is a cluster in which the call of a changed node's kubelet lasts until its caller gives up.
+type hangingKubelet struct{ *network }
+
+func (k hangingKubelet) ProbeKubelet(ctx context.Context, node string) error {
+	isTried := false
+
+	k.with(func() { isTried = k.x.moment(k.box(node)).changed })
+
+	if isTried {
+		<-ctx.Done()
+	}
+
+	return ctx.Err()
+}
+
+func TestI24AProbeThatTheTimerCutsOffDoesNotReplaceTheCauseOfARollback(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n, o := newNetwork(t)
+		o.Kubernetes = hangingKubelet{n}
+		o.Timeouts.Try = time.Minute
+		o.Timeouts.Call = time.Minute
+
+		// The last attempt gets past the peers, as it does when Talos has just rolled the node back.
+		n.breaks = func(_, to *moment, _ podprobe.Path) error {
+			return failIf(to != nil && to.changed && to.since < 30*time.Second, podprobe.ErrStalled)
+		}
+
+		_, result, err := applyPlan(n.world, o)
+		n.x.wantUndone(result, err, podprobe.ErrStalled.Error())
+	})
+}
