@@ -191,6 +191,7 @@ func (t *trial) failingController(d diagnosis) (problem string, final bool) {
 	for _, f := range d.failures {
 		switch inherited := t.inherits(f); {
 		case f.Accepted, inherited && !f.Outdated:
+		case t.broken && f.Transient: // the Kubernetes API may only come back with the repair of the next control plane
 		case f.Outdated:
 			problem = cmp.Or(problem, "its controller "+f.Source+" has not retried with the new config")
 		case t.failures[f.Source].provesFailing(f):

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -114,4 +115,37 @@ func TestI8ARepairWithoutALeaderMayBeKilledInTryMode(t *testing.T) {
 
 		x.wantKept(err)
 	})
+}
+
+func TestI24ARepairWithoutALeaderIsKeptWhileControllersWaitForTheAPI(t *testing.T) {
+	t.Parallel()
+
+	for _, isAPIOutage := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 3, 1, "v1.13.4")
+			o := w.options("v1.13.4")
+			x := observe(w, &o)
+			o.Talos = partitioned{x}
+
+			x.reports = func(at moment, r *talos.Running) {
+				if len(x.tried) > 1 || at.role != upgrade.ControlPlane {
+					return
+				}
+
+				r.Ready = at.stored != modelConfig{}
+
+				if at.changed {
+					r.Failures = retrying("k8s.ManifestApplyController", at.since)
+					r.Failures[0].Transient = isAPIOutage
+				}
+			}
+
+			_, result, err := applyPlan(w, o)
+			if isAPIOutage {
+				x.wantKept(err)
+			} else {
+				x.wantUndone(result, err, "k8s.ManifestApplyController")
+			}
+		})
+	}
 }
