@@ -17,8 +17,7 @@ const jumboFrames = "machine: {network: {interfaces: [{interface: " + taloslab.N
 func TestI21AConfigThatOnlyBreaksNewConnectionsIsTakenBack(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runWithTraffic(t, jumboFramesOnWorkers, firewallWithoutNodePorts, apiClosedToPods,
-		wildcardSearchDomain, deadNameServer, forwardingOff, renamedLabel, coldStart)
+	runWithTraffic(t, jumboFramesOnWorkers, firewallWithoutNodePorts, apiClosedToPods, wildcardSearchDomain, forwardingOff, renamedLabel, coldStart)
 }
 
 func TestI24JumboFramesAreRevertedWhileEtcdHasNoLeader(t *testing.T) {
@@ -149,14 +148,6 @@ func wildcardSearchDomain(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	const search = "apiVersion: v1alpha1\nkind: ResolverConfig\nsearchDomains: {domains: [corp.example]}\n"
 
 	wantRollback(t, l, c.Nodes[c.ControlPlanes], search, podprobe.ErrMisnamed.Error())
-}
-
-func deadNameServer(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
-	t.Helper()
-
-	const servers = "apiVersion: v1alpha1\nkind: ResolverConfig\nnameservers: [{address: 10.40.0.99}]\n"
-
-	wantRollback(t, l, c.Nodes[c.ControlPlanes], servers, "no name server answers")
 }
 
 func forwardingOff(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {

@@ -48,7 +48,8 @@ func failingControllerBesideANewManifest(t *testing.T, l *taloslab.Lab, c *talos
 	wantRollback(t, l, c.Nodes[0], configMaps("x", "leftover")+typo, "k8s.KubeletSpecController", "ConfigMap default/leftover", "--manifests prune")
 }
 
-// The mirror answers "not found", which Talos does not retry.
+// The mirror answers "not found", which Talos does not retry. A dead name server would show nothing here, because Talos in a
+// container keeps the resolv.conf that it was started with.
 func mirrorWithoutImages(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	t.Helper()
 	wantRollback(t, l, c.Nodes[1], "apiVersion: v1alpha1\nkind: RegistryMirrorConfig\nname: registry.k8s.io\nskipFallback: true\n"+

@@ -153,11 +153,11 @@ func (a Admin) ProbeResolver(ctx context.Context, host string, timeout time.Dura
 		s := status.Convert(err)
 		switch unresolved := strings.Contains(s.Message(), "lookup ") && !strings.Contains(s.Message(), "no such host"); {
 		case ctx.Err() != nil, unresolved:
-			return errNoNameServer
+			return errors.New("no name server answers")
 		case s.Code() != codes.OK && s.Code() != codes.Unknown:
 			return callError(ctx, "resolving a name", host, err)
 		}
-		return checkContainerUpstreams(ctx, c, host)
+		return nil
 	})
 }
 

@@ -15,7 +15,6 @@ import (
 
 // subjects has the probes as a result names them, by the beginning of their names.
 var subjects = []struct{ probe, name string }{
-	{probeResolve, "name servers"},
 	{probePod, "new pods"},
 	{probeLookup, "cluster DNS"},
 	{probeAPI, "the API from a pod"},
