@@ -128,10 +128,7 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 			r.Disruption, r.Component, r.More = DisruptionTrial, componentLive, d.Reboot
 		}
 		if d.ResetsMTU {
-			r.Disruption = DisruptionTrial
-			r.Component = rolloutapi.ComponentMTU
-			r.More = true
-			r.NewHost = ""
+			r.resetMTUFirst()
 		}
 		if r.Disruption == DisruptionTrial {
 			r.inheritTrial(k.r.lastRecord(p.machine))
@@ -151,6 +148,14 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	}
 	tasks, err := k.withRotation(&plan, k.withManifests(&plan, tasks))
 	return plan, tasks, cmp.Or(ctx.Err(), err)
+}
+
+// resetMTUFirst leaves the other changes of the node to a further task.
+func (r *Record) resetMTUFirst() {
+	r.Disruption = DisruptionTrial
+	r.Component = rolloutapi.ComponentMTU
+	r.More = true
+	r.NewHost = ""
 }
 
 // stepOf returns nil for a task that changes the config of its node.

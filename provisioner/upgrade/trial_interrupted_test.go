@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -71,6 +72,52 @@ func TestI21NoConfigIsTriedOnTopOfAnInterruptedTrial(t *testing.T) {
 			x.wantKept(err)
 		})
 	}
+}
+
+// jumboConfigs is a Configs whose nodes state an MTU until they run a new config.
+type jumboConfigs struct {
+	configs
+	tried *[]string
+}
+
+func (c jumboConfigs) Drift(ctx context.Context, node, host, version string) upgrade.Drift {
+	d := c.configs.Drift(ctx, node, host, version)
+	c.with(func() { d.ResetsMTU = c.at(host).active() == modelConfig{} })
+
+	return d
+}
+
+func (c jumboConfigs) Send(ctx context.Context, r upgrade.Record, mode talos.ApplyMode, undoAfter time.Duration) error {
+	if mode == talos.ApplyTry {
+		c.with(func() { *c.tried = append(*c.tried, r.Component) })
+	}
+
+	return c.configs.Send(ctx, r, mode, undoAfter)
+}
+
+// The second plan sees the node in its trial, where the MTU is set back already.
+func TestI21AnInterruptedResetOfAnMTUIsRepeated(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 1, "v1.13.4")
+		o := w.options("v1.13.4")
+		x := observe(w, &o)
+
+		var tried []string
+
+		o.Configs = jumboConfigs{x.configs, &tried}
+		killInTryMode(t, x, o)
+		abandon(w, o)
+		time.Sleep(time.Second) // for another run ID
+
+		x.wanted.live = "corrected"
+		o.Configs = jumboConfigs{x.configs, &tried}
+
+		_, _, err := applyPlan(w, o)
+		if err != nil || len(tried) < 2 || tried[1] != rolloutapi.ComponentMTU {
+			t.Errorf("the nodes have tried %q: %v", tried, err)
+		}
+	})
 }
 
 // withoutQuorum is a Kubernetes API that responds once a control plane has the new config.

@@ -75,6 +75,9 @@ func watching(step handler) handler {
 		limits := n.r.o.Timeouts
 		t := &trial{length: limits.Try, checks: map[string]time.Time{}, excused: map[string]int{}, failures: map[string]failureCount{}}
 		drift := n.r.o.Configs.Drift(ctx, n.record.Node, n.record.Host, n.record.Target.String())
+		if drift.ResetsMTU { // the plan may have seen the node in an interrupted trial, which Talos has rolled back since
+			n.record.resetMTUFirst()
+		}
 		if err := n.probeBefore(ctx, drift); err != nil {
 			return transition{}, err
 		}
