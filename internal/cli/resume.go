@@ -7,11 +7,14 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -254,10 +257,29 @@ func (r *resumption) confirmRepeatedLoss(ctx context.Context) error {
 	return s.askYes(ctx)
 }
 
-func (r *resumption) cleanUp(ctx context.Context, d client) (err error) {
+// awaitCleanup waits for each node that is still in try mode. A daemon that runs elsewhere does so by itself.
+func (r *resumption) awaitCleanup(ctx context.Context, d client) (done web.Cleanup, err error) {
 	s := r.s
-	var done web.Cleanup
-	s.meanwhile(func() string { return "checking the nodes of " + s.flags.cluster }, func() { done, err = d.CleanUp(ctx, s.flags.cluster) })
+
+	for {
+		s.meanwhile(func() string { return "checking the nodes of " + s.flags.cluster }, func() { done, err = d.CleanUp(ctx, s.flags.cluster) })
+
+		trial, isInTryMode := errors.AsType[*rolloutapi.TryModeError](err)
+		if !isInTryMode {
+			return done, err
+		}
+
+		say(s.errOut, "%s is in try mode; waiting until Talos has rolled it back (%s UTC)\n", trial.Node, trial.Until.UTC().Format(time.TimeOnly))
+
+		if err := clock.Sleep(ctx, time.Until(trial.Until)); err != nil {
+			return done, err
+		}
+	}
+}
+
+func (r *resumption) cleanUp(ctx context.Context, d client) error {
+	s := r.s
+	done, err := r.awaitCleanup(ctx, d)
 	if done.Ended != "" {
 		say(s.errOut, "the %s has ended, because the inventory no longer asks for it; `%s` shows what is left\n", done.Ended, s.flags.propose("plan"))
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/util/advice"
 )
 
@@ -46,7 +47,7 @@ func (r *Runner) requireSettled(ctx context.Context, run Run, records []Record) 
 		switch {
 		case !time.Now().Before(until), r.takeBackTrial(ctx, n):
 		case !n.TryEnds.IsZero():
-			return fmt.Errorf("%w: %s is in try mode until Talos rolls it back; try again after %s", ErrParked, n.Node, until.UTC().Format(time.RFC3339))
+			return fmt.Errorf("%w: %w", ErrParked, &rolloutapi.TryModeError{Node: n.Node, Until: until})
 		default:
 			return fmt.Errorf("%w: %s may be busy with its last order until %s", ErrParked, n.Node, until.UTC().Format(time.RFC3339))
 		}

@@ -94,6 +94,18 @@ func (c *nodeConfigs) ListKeptKeys(node string) (paths []string) {
 	return paths
 }
 
+// findPrevious returns the config from before the trial of an earlier process. A node that has stored none since its boot does
+// not report it, but after a revert the inventory may have the same text.
+func (c *nodeConfigs) findPrevious(r upgrade.Record, active, stored []byte) []byte {
+	if digestOf(stored) == r.Previous || c.wanted[r.Node] == nil {
+		return stored
+	}
+
+	wanted, _ := c.wanted[r.Node]() // the caller compares the digest
+
+	return compareTexts(active, wanted.Data()).Whole.Data()
+}
+
 // Restore returns nil when the node runs the config that the record names as its previous one.
 //
 // It does not try that config, because the new timer would bring the bad one back. Every other mode stops the timer, up to
@@ -106,7 +118,7 @@ func (c *nodeConfigs) Restore(ctx context.Context, r upgrade.Record, host string
 	kept, _ := c.previous.Load(r.Node)
 	before, known := kept.(previousConfigs)
 	if !known {
-		before.active = stored
+		before.active = c.findPrevious(r, active, stored)
 	}
 	if digestOf(active) != r.Previous {
 		if digestOf(before.active) != r.Previous {

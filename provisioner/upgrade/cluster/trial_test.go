@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -62,6 +63,25 @@ func TestI21ARollbackSetsAnMTUBackBeforeItRemovesTheKey(t *testing.T) {
 
 	if err := c.Restore(t.Context(), r, ""); err != nil || string(node.active) != previous || !strings.HasPrefix(node.sent[0], string(talos.ApplyTry)) {
 		t.Errorf("the node got %q: %v", node.sent, err)
+	}
+}
+
+func TestI24ARevertedInventoryHasThePreviousConfigOfANodeThatReportsNone(t *testing.T) {
+	t.Parallel()
+
+	const previous = "version: v1alpha1\nmachine: {type: worker}\n"
+
+	for wanted, isRestored := range map[string]bool{previous: true, previous + "debug: false\n": false} {
+		node := &twoConfigs{active: []byte(previous + "debug: true\n")}
+		c := newConfigsOf(t.Context(), node)
+		c.wanted = map[string]func() (machineconfig.Config, error){
+			"w-1": func() (machineconfig.Config, error) { return machineconfig.Parse([]byte(wanted)) },
+		}
+
+		err := c.Restore(t.Context(), upgrade.Record{Node: "w-1", Previous: digestOf([]byte(previous))}, "")
+		if (err == nil) != isRestored || (len(node.sent) > 0) != isRestored || (string(node.active) == previous) != isRestored {
+			t.Errorf("the inventory has %q, and the node got %q: %v", wanted, node.sent, err)
+		}
 	}
 }
 
