@@ -110,7 +110,7 @@ func (m *Machine) connect(_ context.Context, version, cmdline string, cfg config
 	network := talosnode.Network{
 		Address: connection.Address(controller), Client: controller, PullError: connection.Pull(),
 		Links: settings.Statuses(), CmdlineLinks: settings.CmdlineSpecs(), Addresses: connection.Addresses, Shared: connection.Shared,
-		Routes: connection.DefaultRoutes(),
+		Routes: connection.DefaultRoutes(), LinkSpecs: settings.Specs(),
 	}
 	if f.config.Rack == nil {
 		network.Routed = connection.Routed(settings)

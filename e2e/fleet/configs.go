@@ -42,6 +42,18 @@ func (m *Machine) ActiveConfig() []byte {
 	return m.ledger.system.ActiveConfig()
 }
 
+// MTU returns that of a link in the machine's kernel, or 0 if it has no such link.
+func (m *Machine) MTU(link string) uint32 {
+	m.ledger.mu.Lock()
+	defer m.ledger.mu.Unlock()
+
+	if m.ledger.system == nil {
+		return 0
+	}
+
+	return m.ledger.system.MTU(link)
+}
+
 // StoredConfig returns the machine config on the machine's disk, or nil.
 func (m *Machine) StoredConfig() []byte { return m.Disk.State().MachineConfig }
 

@@ -82,7 +82,7 @@ func (w *world) isDone(v *views) bool { return v.isReady && len(w.listStuckTasks
 
 // takeStep does the first thing that may help, and returns false if there is none.
 func (w *world) takeStep(v *views) bool {
-	choices := []func(*views) bool{w.repeatFirst, w.mendBMC, w.mendTrouble, w.followDiagnosis, w.repeatLast, w.runOtherAdvice, w.improvise}
+	choices := []func(*views) bool{w.repeatFirst, w.mendBMC, w.mendTrouble, w.followDiagnosis, w.endPendingKeys, w.repeatLast, w.runOtherAdvice, w.improvise}
 
 	for _, choice := range choices {
 		if choice(v) {
@@ -112,6 +112,15 @@ func (w *world) mendBMC(v *views) bool {
 	}
 
 	return false
+}
+
+var pendingKey = regexp.MustCompile(`(?s)stored, but pending.*?\((provision [^)]+)\)`)
+
+// endPendingKeys runs the command of a pending key. No diagnosis has it, because such a key blocks nothing.
+func (w *world) endPendingKeys(v *views) bool {
+	commands := collectCommands(pendingKey, v.readHealth("prod"))
+
+	return len(commands) > 0 && w.runNextStep(commands[0])
 }
 
 // runOtherAdvice reads the hints of every screen, so that the other rules see the end of the day. Here the operator uses their judgement, and skips what would do harm.

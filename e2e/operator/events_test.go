@@ -34,7 +34,9 @@ const (
 	firmwareUpdate eventKind = "BIOS update of"
 	failedVolume   eventKind = "failed data volume of"
 	deadMirror     eventKind = "add, behind a dead mirror,"
-	// swappedServer is only in the known days, so that the seeds keep their stories.
+	// These are only in the known days, so that the seeds keep their stories.
+	jumboFrames   eventKind = "jumbo frames"
+	otherPatch    eventKind = "another patch instead"
 	swappedServer eventKind = "another server, without a word, for"
 )
 
@@ -99,6 +101,8 @@ var eventKinds = map[eventKind]kindOfEvent{
 	failedVolume:   {weight: 2, isFault: true, target: targetAny, apply: failVolume},
 	deadMirror:     {weight: 2, target: targetSpare, startsJob: true, fits: hasSpare, apply: addNodeBehindDeadMirror},
 
+	jumboFrames:   {startsJob: true, apply: commitJumboFrames},
+	otherPatch:    {apply: replacePatch},
 	swappedServer: {apply: swapServerSilently},
 }
 
@@ -120,6 +124,9 @@ const (
 	upgradeCommand = "provision upgrade --cluster prod --stops"
 	applyCommand   = "provision config apply --cluster prod"
 	installCommand = "provision install --cluster prod"
+
+	// jumboPatch continues the section "machine" of a patch.
+	jumboPatch = "  network: {interfaces: [{interface: eth0, mtu: 9000}]}\n"
 )
 
 func commitNewVersion(w *world, e event) {
@@ -137,6 +144,10 @@ func commitBadVersion(w *world, e event) {
 
 func commitPatch(w *world, e event) {
 	w.changeCluster(e.variant, applyCommand, w.repo.changePatch)
+}
+
+func commitJumboFrames(w *world, _ event) {
+	w.changeCluster(false, applyCommand, func() { w.repo.write(prodPatch, w.repo.read(prodPatch)+jumboPatch) })
 }
 
 // changeCluster pushes an edit. Without a daemon, the operator rolls it out.
@@ -160,6 +171,11 @@ func (w *world) changeCluster(isFrozen bool, command string, edit func()) {
 
 func revertChange(w *world, _ event) {
 	w.repo.git("revert", "--no-commit", w.lastChange)
+	w.push()
+}
+
+func replacePatch(w *world, _ event) {
+	w.repo.changePatch()
 	w.push()
 }
 

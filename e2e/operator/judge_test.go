@@ -5,6 +5,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -212,7 +213,9 @@ func (j *judge) checkViews(v *views) {
 // checkReady compares a cluster that is called Ready with its inventory.
 func (j *judge) checkReady(cluster string) {
 	states := j.readFleet()
-	patch := patchLabel.FindString(j.w.repo.read("patches/" + cluster + ".yaml"))
+	patches := j.w.repo.read("patches/" + cluster + ".yaml")
+	patch := patchLabel.FindString(patches)
+	wantsJumboFrames := strings.Contains(patches, jumboPatch)
 
 	var listed, controlPlanes []string
 
@@ -230,6 +233,10 @@ func (j *judge) checkReady(cluster string) {
 		if !s.isReady || s.cluster != cluster || s.version != n.TalosVersion || s.patch != patch {
 			j.report(ruleTruthful, "%s is called Ready and asks for %s with %s, but %s is %+v", cluster, n.TalosVersion, patch, n.Name, s)
 		}
+
+		if s.isReady && j.hasJumboFrames(n.Name) != wantsJumboFrames {
+			j.report(ruleTruthful, "%s is called Ready, but %s has another MTU than its config asks for", cluster, n.Name)
+		}
 	}
 
 	j.checkNodeObjects(cluster, listed)
@@ -239,6 +246,12 @@ func (j *judge) checkReady(cluster string) {
 			j.report(ruleTruthful, "%s is called Ready with the control planes %v, but etcd has %v", cluster, controlPlanes, c.Members)
 		}
 	}
+}
+
+func (j *judge) hasJumboFrames(name string) bool {
+	const ethernetMTU = 1500
+
+	return j.w.machine(name).MTU("eth0") > ethernetMTU
 }
 
 // checkNodeObjects blames the program for every cordon, because the operator sets none.

@@ -77,6 +77,16 @@ var knownDays = map[string]story{
 		{kind: kill, until: atRest},
 		{kind: revert},
 	}},
+	"jumbo frames are killed in try mode, and reverted": {events: []event{
+		{kind: jumboFrames, until: atTrial, pauseAt: "node-04"},
+		{kind: kill, until: atRest},
+		{kind: revert},
+	}},
+	"jumbo frames are killed in try mode, and only the timer can roll them back": {events: []event{
+		{kind: jumboFrames, until: atTrial, pauseAt: "node-04"},
+		{kind: kill, until: atRest},
+		{kind: otherPatch},
+	}},
 	"a version without an installer is merged": {hasDaemon: true, events: []event{
 		{kind: badVersion, variant: true},
 	}},

@@ -32,6 +32,8 @@ type Network struct {
 	Shared []*network.AddressStatus
 	// Links are the links that the node reports, without the loopback interface.
 	Links []*network.LinkStatus
+	// LinkSpecs are the merged settings of these links.
+	LinkSpecs []*network.LinkSpec
 	// CmdlineLinks are the settings of links that come from the kernel command line.
 	CmdlineLinks []*network.LinkSpec
 	// Addresses are the addresses that the node reports for these links.
@@ -65,6 +67,17 @@ func (n *Node) currentNetwork() Network {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.network
+}
+
+// MTU returns that of a link in the kernel, or 0 if the node has no such link.
+func (n *Node) MTU(link string) uint32 {
+	for _, status := range n.currentNetwork().Links {
+		if status.Metadata().ID() == link {
+			return status.TypedSpec().MTU
+		}
+	}
+
+	return 0
 }
 
 // hosts returns the addresses where the node answers, its main one first. Without Config.Connect,
@@ -125,10 +138,25 @@ func (s *system) followNetwork(cfg config.Provider) error {
 	return s.port.offer(s.life, n.openHosts(cfg))
 }
 
+// keepMTUs leaves a link its MTU unless the settings state one, or its bond decides (Talos: syncLink in
+// controllers/network/link_spec.go).
+func (n Network) keepMTUs(before Network) {
+	for _, spec := range n.LinkSpecs {
+		isLink := func(r *network.LinkStatus) bool { return r.Metadata().ID() == spec.TypedSpec().Name }
+		old := slices.IndexFunc(before.Links, isLink)
+		link := n.Links[slices.IndexFunc(n.Links, isLink)].TypedSpec()
+
+		if old >= 0 && spec.TypedSpec().MTU == 0 && link.MasterIndex == 0 {
+			link.MTU = before.Links[old].TypedSpec().MTU
+		}
+	}
+}
+
 // move replaces the network of a running system, and tells its cluster.
 func (s *system) move(next Network) error {
 	n := s.node
 	before, had := n.currentNetwork(), n.hosts()
+	next.keepMTUs(before)
 	s.mu.Lock() // refreshShared must not bring back a virtual IP of the old network
 	n.mu.Lock()
 	n.network = next
@@ -172,8 +200,13 @@ func (s *system) publishNetwork(before, next Network) {
 	for _, link := range next.Links {
 		modify(s, network.NewLinkStatus(network.NamespaceName, link.Metadata().ID()), func(r *network.LinkStatus) { *r.TypedSpec() = *link.TypedSpec() })
 	}
-	for _, spec := range next.CmdlineLinks {
-		modify(s, network.NewLinkSpec(network.ConfigNamespaceName, spec.Metadata().ID()), func(r *network.LinkSpec) { *r.TypedSpec() = *spec.TypedSpec() })
+	for _, old := range before.LinkSpecs {
+		if !slices.ContainsFunc(next.LinkSpecs, func(r *network.LinkSpec) bool { return r.Metadata().ID() == old.Metadata().ID() }) {
+			s.note(s.resources.Destroy(s.life, old.Metadata()))
+		}
+	}
+	for _, spec := range slices.Concat(next.CmdlineLinks, next.LinkSpecs) {
+		modify(s, network.NewLinkSpec(spec.Metadata().Namespace(), spec.Metadata().ID()), func(r *network.LinkSpec) { *r.TypedSpec() = *spec.TypedSpec() })
 	}
 	for _, old := range slices.Concat(before.Addresses, before.Shared) {
 		if !slices.ContainsFunc(next.Addresses, func(r *network.AddressStatus) bool { return r.Metadata().ID() == old.Metadata().ID() }) {

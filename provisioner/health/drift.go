@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -75,7 +76,7 @@ func (r *Cluster) diffs(ctx context.Context, progress func()) ([]*ConfigDiff, []
 			found, err := r.drift(ctx, n)
 			drifts[i] = found.Drift
 			d := &ConfigDiff{Node: n.Name, Keys: append([]machineconfig.Key{}, found.Keys...), Reboot: found.NeedsReboot(), Refusal: found.Refusal}
-			d.Pending, d.Hint = r.pendingOf(n, found), r.secretsHint(n, found)
+			d.Pending, d.Hint = r.pendingOf(ctx, n, found), r.secretsHint(n, found)
 			d.NotCompared = found.NotCompared
 			if diffs[i] = d; err != nil {
 				d.Unknown = err.Error()
@@ -155,7 +156,7 @@ func (r *Cluster) secretsHint(m member, found drift.Node) string {
 }
 
 // pendingOf lists the Nodes only for a key that waits for a change of the Node.
-func (r *Cluster) pendingOf(n member, found drift.Node) []machineconfig.Pending {
+func (r *Cluster) pendingOf(ctx context.Context, n member, found drift.Node) []machineconfig.Pending {
 	if found.Active.Data() == nil {
 		return nil
 	}
@@ -165,5 +166,8 @@ func (r *Cluster) pendingOf(n member, found drift.Node) []machineconfig.Pending 
 		}
 		return nil
 	}
-	return r.pending.Of(pending.Node{Running: n.machine.Running, Active: found.Active, Cluster: r.Name, Drift: found.Drift, Object: object, Restarted: r.restarted})
+	return r.pending.Of(pending.Node{
+		Running: n.machine.Running, Active: found.Active, Cluster: r.Name, Name: n.Name, Drift: found.Drift, Object: object, Restarted: r.restarted,
+		UnmanagedMTUs: sync.OnceValues(func() (map[string]uint32, error) { return r.admin.UnmanagedMTUs(ctx, n.address()) }),
+	})
 }

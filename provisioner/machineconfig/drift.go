@@ -66,6 +66,8 @@ type Drift struct {
 	// MTUReset is the running config with the default for each MTU that Whole no longer states, and that Talos would keep.
 	// A node gets it before Live. It is empty if there is no such MTU.
 	MTUReset Config
+	// AddsMTU is true if Whole states the MTU of a link for which the running config states none.
+	AddsMTU bool
 	// NodeChange has the labels and taints of both configs.
 	NodeChange scheduling.Change
 	// Observers has the paths of the keys by what shows that they work. A key that the node ignores has none.
@@ -217,6 +219,7 @@ func (d *Drift) judge(before, after tree) (err error) {
 		return nil
 	}
 	d.NodeChange = scheduling.Change{Before: c.before.readMarks(), After: c.after.readMarks()}
+	d.AddsMTU = c.addsMTU()
 	if d.MTUReset, err = c.resetMTUs(); err != nil {
 		return err
 	}

@@ -48,6 +48,14 @@ func (t tree) hasDefaultMTU(link documentID) bool {
 	return link.kind == "LinkConfig" || link.kind == "BondConfig"
 }
 
+func (c comparison) addsMTU() bool {
+	return slices.ContainsFunc(c.after.tree, func(d document) bool {
+		statesMTU := slices.Contains(linkKinds, d.kind) && scalar(d.root, "mtu") != ""
+
+		return statesMTU && scalar(c.before.findLink(d.id().name), "mtu") == ""
+	})
+}
+
 // listKeptMTUs returns the links that would keep an MTU which the new config no longer states.
 func (c comparison) listKeptMTUs() (kept []documentID) {
 	for _, d := range c.before.tree {

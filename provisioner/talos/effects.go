@@ -239,7 +239,11 @@ func isOverwritten(ctx context.Context, c *session, key, value string) bool {
 	return err == nil && len(now) == 1 && now != value
 }
 
-// readMTUs leaves out the links of pods, which come and go.
+// isHostLink is false for the links of pods, which come and go.
+func isHostLink(link *network.LinkStatusSpec) bool {
+	return link.Physical() || link.Kind == network.LinkKindBond || link.Kind == network.LinkKindVLAN
+}
+
 func (e *Effects) readMTUs(ctx context.Context, c *session) error {
 	links, err := safe.StateListAll[*network.LinkStatus](ctx, c.COSI)
 	if err != nil {
@@ -249,7 +253,7 @@ func (e *Effects) readMTUs(ctx context.Context, c *session) error {
 	e.MTUs = map[string]uint32{}
 
 	for link := range links.All() {
-		if spec := link.TypedSpec(); spec.Physical() || spec.Kind == network.LinkKindBond || spec.Kind == network.LinkKindVLAN {
+		if spec := link.TypedSpec(); isHostLink(spec) {
 			e.MTUs[link.Metadata().ID()] = spec.MTU
 		}
 	}

@@ -3,14 +3,13 @@ package upgrade
 import (
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -40,10 +39,9 @@ func (n *node) describeKeptSettings(ctx context.Context, host string) string {
 		kept = lister.ListKeptKeys(n.record.Node)
 	}
 
-	now, _ := n.r.effects(ctx, host) // it has just responded
-	for _, link := range slices.Sorted(maps.Keys(now.MTUs)) {
-		if before, existed := n.trial.before.MTUs[link]; existed && before != now.MTUs[link] {
-			kept = append(kept, fmt.Sprintf("the MTU %d of %s", now.MTUs[link], link))
+	for _, key := range n.r.o.Configs.Drift(ctx, n.record.Node, host, n.record.Target.String()).Pending {
+		if key.Effect == machineconfig.EffectReboot {
+			kept = append(kept, key.Path)
 		}
 	}
 

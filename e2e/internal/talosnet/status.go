@@ -30,6 +30,19 @@ func (s *Settings) CmdlineSpecs() (all []*network.LinkSpec) {
 	return all
 }
 
+// Specs returns the merged settings of the links, as far as they are emulated. An MTU that nothing states is 0 (link_merge.go).
+func (s *Settings) Specs() []*network.LinkSpec {
+	all := make([]*network.LinkSpec, 0, len(s.Links))
+
+	for _, link := range s.Links {
+		spec := network.NewLinkSpec(network.NamespaceName, network.LinkID(link.Name))
+		*spec.TypedSpec() = network.LinkSpecSpec{Name: link.Name, Up: link.Up, Kind: link.Kind, Logical: link.Kind != "", MTU: link.MTU}
+		all = append(all, spec)
+	}
+
+	return all
+}
+
 func (s *Settings) status(link *Link) *network.LinkStatus {
 	status := network.NewLinkStatus(network.NamespaceName, link.Name)
 	spec := status.TypedSpec()

@@ -33,6 +33,7 @@ type Talos interface {
 	BootSettings(ctx context.Context, host string) (talos.BootSettings, error)
 	Reconfigure(ctx context.Context, host string, data []byte, mode talos.ApplyMode, undoAfter time.Duration) error
 	Effects(ctx context.Context, host string) (talos.Effects, error)
+	UnmanagedMTUs(ctx context.Context, host string) (map[string]uint32, error)
 	HasFile(ctx context.Context, host, path string) (bool, error)
 	ProbeRegistries(ctx context.Context, host string, timeout time.Duration) (map[string]error, error)
 	ProbeResolver(ctx context.Context, host string, timeout time.Duration) error

@@ -25,7 +25,10 @@ func Load(s State) (Book, error) {
 	book := Book{}
 	for installation, keys := range stored {
 		for _, k := range keys {
-			book[installation] = append(book[installation], Entry{Path: k.Path, Effect: machineconfig.Effect(k.Effect), Was: k.Was, Talos: k.Talos, Run: k.Run, Boot: k.Boot, Marks: k.Marks, Restarts: k.Restarts})
+			book[installation] = append(book[installation], Entry{
+				Path: k.Path, Effect: machineconfig.Effect(k.Effect), Was: k.Was, Talos: k.Talos, Run: k.Run, Boot: k.Boot, Marks: k.Marks, Restarts: k.Restarts,
+				Link: k.Link, MTU: k.MTU,
+			})
 		}
 	}
 	return book, nil
@@ -58,6 +61,9 @@ func (l *Ledger) Add(n Node, keys []machineconfig.Key, run string) error {
 		if err := l.update([]string{installation}, n.beforeNewToken); err != nil {
 			return err
 		}
+	}
+	if err := l.addLinks(n, run); err != nil {
+		return err
 	}
 	if keys = n.Deferred(keys); len(keys) == 0 {
 		return nil
@@ -100,6 +106,7 @@ func (l *Ledger) update(installations []string, change func([]Entry) []Entry) er
 		for _, e := range entries {
 			changed[installation] = append(changed[installation], record.PendingKey{
 				Path: e.Path, Effect: string(e.Effect), Was: e.Was, Talos: e.Talos, Run: e.Run, Boot: e.Boot, Marks: e.Marks, Restarts: e.Restarts,
+				Link: e.Link, MTU: e.MTU,
 			})
 		}
 	}

@@ -43,20 +43,25 @@ type Entry struct {
 	Marks string `json:"marks,omitempty"`
 	// Restarts are the workloads whose pods have not read a changed ConfigMap, separated by spaces.
 	Restarts string `json:"restarts,omitempty"`
+	// Link had MTU in that boot, before a config stated one for any link.
+	Link string `json:"link,omitempty"`
+	MTU  uint32 `json:"mtu,omitempty"`
 }
 
 // Node is what a node runs now.
 type Node struct {
 	Running talos.Running
 	Active  machineconfig.Config
-	// Cluster is the name of its cluster.
-	Cluster string
+	// Cluster and Name are those of the inventory.
+	Cluster, Name string
 	// Drift is how Active differs from the inventory. It knows which values are confidential.
 	Drift machineconfig.Drift
 	// Object returns a Node object by its name, or nil if it cannot be read. Only keys of the registration call it.
 	Object func(name string) *machineconfig.NodeObject
 	// Restarted reports whether a restart is known to be done. It may be nil.
 	Restarted func(systempods.Restart) bool
+	// UnmanagedMTUs returns the MTUs that Talos does not set, by their links. Only the entries of links call it.
+	UnmanagedMTUs func() (map[string]uint32, error)
 }
 
 // Installation identifies what runs on a machine under any name (I11), until it is installed anew. A container has no
@@ -78,15 +83,19 @@ func (n Node) fingerprints(path string) []string {
 	return sums
 }
 
+func (n Node) hasRebooted(e Entry) bool { return n.Running.BootID != "" && e.Boot != n.Running.BootID }
+
 // awaits reports whether the effect of an entry is still to come.
 func (n Node) awaits(e Entry) bool {
 	switch r := n.Running; {
+	case e.Link != "":
+		return n.keepsMTU(e)
 	case e.Restarts != "":
 		return len(n.listRestartCommands(e)) > 0
 	case e.Effect == machineconfig.EffectRegistration:
 		return n.registrationNeeds(e) != ""
 	case e.Effect == machineconfig.EffectUpgrade && r.Err == nil && e.Talos != n.talos(),
-		e.Effect == machineconfig.EffectPods && r.BootID != "" && e.Boot != r.BootID:
+		e.Effect == machineconfig.EffectPods && n.hasRebooted(e):
 		return false
 	}
 	return !slices.Contains(n.fingerprints(e.Path), e.Was)
@@ -94,6 +103,9 @@ func (n Node) awaits(e Entry) bool {
 
 // remedy says what brings about the effect of an entry.
 func (n Node) remedy(e Entry) string {
+	if e.Link != "" {
+		return "a reboot, because the kernel has kept that of a config which was rolled back (" + advice.Reboot.Of(n.Cluster, n.Name).String() + ")"
+	}
 	if e.Restarts != "" {
 		return "new pods, which read the changed ConfigMap: `" + strings.Join(n.listRestartCommands(e), " && ") + "`"
 	}
@@ -147,7 +159,12 @@ func (b Book) HasBegun(n Node, effect machineconfig.Effect) bool {
 
 // with returns the entries of a node that is about to get some keys. Of a key that changes twice, the first value stays in effect.
 func (b Book) with(n Node, keys []machineconfig.Key, run string) []Entry {
-	entries := slices.DeleteFunc(slices.Clone(b[Installation(n.Running)]), func(e Entry) bool { return e.Run != run && !n.awaits(e) })
+	entries := slices.DeleteFunc(slices.Clone(b[Installation(n.Running)]), func(e Entry) bool {
+		if e.Link != "" {
+			return n.hasRebooted(e)
+		}
+		return e.Run != run && !n.awaits(e)
+	})
 	for _, k := range keys {
 		i := slices.IndexFunc(entries, func(e Entry) bool {
 			return e.Effect == k.Effect && e.Restarts == "" && strings.HasPrefix(k.Path+".", e.Path+".")

@@ -281,6 +281,9 @@ type PendingKey struct {
 	Marks string `json:"marks,omitempty"`
 	// Restarts are the workloads whose pods have not read a changed ConfigMap, separated by spaces.
 	Restarts string `json:"restarts,omitempty"`
+	// Link had MTU in that boot, before a config stated one for any link.
+	Link string `json:"link,omitempty"`
+	MTU  uint32 `json:"mtu,omitempty"`
 }
 
 // InstallOrder is the last order to run the installer on a host. Image is empty if it has installed nothing.

@@ -104,7 +104,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 		d.Breaks, d.Accepted = found.Breaks(), c.consent.of(name, digest, found.Breaks())
 	}
 	if err == nil {
-		d.Pending, d.Manifests, err = c.u.effects.of(name, host, c.u.runID, found)
+		d.Pending, d.Manifests, err = c.u.effects.of(c.u.effects.describeNode(ctx, admin, name, host, found), c.u.runID)
 		d.Manifests = d.Manifests || c.u.asksForManifests()
 		d.ManifestsUnconfirmed = c.u.effects.hasBegunManifests(host, found)
 	}
@@ -166,7 +166,7 @@ func (c *nodeConfigs) Send(ctx context.Context, r upgrade.Record, mode talos.App
 	if err := c.u.mayBreak(ctx, r, found); err != nil {
 		return err
 	}
-	if err := c.u.effects.add(host, r.Run, found); err != nil {
+	if err := c.u.effects.add(c.u.effects.describeNode(ctx, admin, r.Node, host, found), r.Run); err != nil {
 		return err
 	}
 	return admin.Reconfigure(ctx, host, config.Data(), mode, undoAfter)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/cluster/pending"
 	"github.com/talos-provision/provision/internal/cluster/systempods"
 	"github.com/talos-provision/provision/internal/config/drift"
@@ -87,18 +88,27 @@ func (e *effects) node(host string, found drift.Node) pending.Node {
 	}
 }
 
+// describeNode returns what the ledger asks about a node that has been compared.
+func (e *effects) describeNode(ctx context.Context, admin clients.Talos, name, host string, found drift.Node) pending.Node {
+	n := e.node(host, found)
+	n.Name = name
+	n.UnmanagedMTUs = sync.OnceValues(func() (map[string]uint32, error) { return admin.UnmanagedMTUs(ctx, host) })
+
+	return n
+}
+
 // of returns the pending keys of a node, and whether a run must apply the manifests because of it.
-func (e *effects) of(name, host, run string, found drift.Node) (keys []machineconfig.Pending, manifests bool, err error) {
+func (e *effects) of(n pending.Node, run string) (keys []machineconfig.Pending, manifests bool, err error) {
 	ledger, err := e.ledger()
 	if err != nil {
 		return nil, false, err
 	}
-	n, book := e.node(host, found), ledger.Book()
+	book := ledger.Book()
 	keys, coming := book.Of(n), book.ComingRegistrations(n)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.open[name], e.coming[name] = keys, coming
-	return keys, book.OwesManifests(n, run) || len(pathsWith(machineconfig.EffectManifests, n.Deferred(found.Keys))) > 0, nil
+	e.open[n.Name], e.coming[n.Name] = keys, coming
+	return keys, book.OwesManifests(n, run) || len(pathsWith(machineconfig.EffectManifests, n.Deferred(n.Drift.Keys))) > 0, nil
 }
 
 func (e *effects) hasBegunManifests(host string, found drift.Node) bool {
@@ -107,12 +117,12 @@ func (e *effects) hasBegunManifests(host string, found drift.Node) bool {
 }
 
 // add records what a config leaves pending, before it is sent.
-func (e *effects) add(host, run string, found drift.Node) error {
+func (e *effects) add(n pending.Node, run string) error {
 	ledger, err := e.ledger()
 	if err != nil {
 		return err
 	}
-	return ledger.Add(e.node(host, found), found.Keys, run)
+	return ledger.Add(n, n.Drift.Keys, run)
 }
 
 // upgraded ends what has waited for the installer.
