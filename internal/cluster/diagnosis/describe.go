@@ -186,7 +186,7 @@ func (e examination) describeTalosUnreachable(nodes []Node) Diagnosis {
 }
 
 func (e examination) describeNoQuorum(nodes []Node) Diagnosis {
-	if !e.HadEtcd && !slices.ContainsFunc(nodes, func(n Node) bool { return !n.AwaitsEtcd }) {
+	if !e.HadEtcd && !slices.ContainsFunc(nodes, func(n Node) bool { return n.ControlPlane && !n.AwaitsEtcd }) {
 		return Diagnosis{
 			Summary:  "etcd has not started on any control plane",
 			Evidence: []string{"The state knows no etcd of this cluster. An installation bootstraps one if no control plane has data."},
@@ -199,9 +199,14 @@ func (e examination) describeNoQuorum(nodes []Node) Diagnosis {
 	repair := advice.ConfigApply.Of(e.Cluster).Run().After("revert it in the inventory").If("if a change of their network came before")
 	restore := adviseRestore().If("if most of them have lost their data")
 
+	evidence := []string{"No control plane reports a leader. After a cold start, the election takes some minutes."}
+	if workers := slices.DeleteFunc(slices.Clone(nodes), Node.Responds); len(workers) > 0 {
+		evidence = append(evidence, say(workers, "does not respond", "do not respond")+". After a boot, a worker waits for the control planes.")
+	}
+
 	return Diagnosis{
 		Summary:  "etcd has no quorum",
-		Evidence: []string{"No control plane reports a leader. After a cold start, the election takes some minutes."},
+		Evidence: evidence,
 		Next:     e.awaitHealth(),
 		Instead:  []advice.Step{logs, repair, restore},
 	}

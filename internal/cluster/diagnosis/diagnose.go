@@ -70,6 +70,8 @@ func Diagnose(f Facts) []Diagnosis {
 		delete(byCause, NoQuorum)
 	}
 
+	attributeSilenceToQuorum(byCause)
+
 	var all []Diagnosis
 
 	for _, cause := range Causes() {
@@ -170,6 +172,19 @@ func (e examination) isQuorumExplained(byCause map[Cause][]Node) bool {
 	return slices.ContainsFunc(earlier, func(c Cause) bool {
 		return slices.ContainsFunc(byCause[c], func(n Node) bool { return n.isMissingMember() || n.ControlPlane && n.stall().HasCause() })
 	})
+}
+
+// attributeSilenceToQuorum keeps workers that are silent for no known reason from hiding a lost quorum. After a boot, their
+// Talos API waits for a certificate from a control plane (Talos: controllers/secrets/api.go).
+func attributeSilenceToQuorum(byCause map[Cause][]Node) {
+	if len(byCause[NoQuorum]) == 0 {
+		return
+	}
+
+	for _, cause := range []Cause{NoPowerState, NoResponse} {
+		byCause[NoQuorum] = append(byCause[NoQuorum], byCause[cause]...)
+		delete(byCause, cause)
+	}
 }
 
 // groupByCommand keeps the nodes of a cause together, unless its command is for one machine.

@@ -309,6 +309,10 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 			[]node{maintenance, maintenance, maintenance, healthy},
 			answer{diagnosis.NoQuorum, "provision cluster health prod --timeout 10m", []advice.Verb{advice.ConfigApply}},
 		},
+		"a silent worker does not hide a lost quorum": {
+			[]node{unhealthy, unhealthy, unhealthy, {Reach: diagnosis.Silent}},
+			answer{diagnosis.NoQuorum, "provision cluster health prod --timeout 10m", []advice.Verb{advice.ConfigApply}},
+		},
 		"a control plane that has missed a restore stays off": {
 			[]node{healthy, healthy, stale, healthy},
 			answer{diagnosis.StaleEtcd, "provision install --cluster prod --node n3 --reinstall n3", nil},
