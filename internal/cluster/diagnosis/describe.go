@@ -178,11 +178,31 @@ func (e examination) describeNoResponse(nodes []Node) Diagnosis {
 }
 
 func (e examination) describeTalosUnreachable(nodes []Node) Diagnosis {
-	return Diagnosis{
+	const checkPath = "check the route and the firewall from this host to port 50000"
+
+	d := Diagnosis{
 		Summary:  "the Talos API of " + fold(nodes) + " does not respond",
 		Evidence: []string{"Kubernetes still reports the Node as Ready. It takes a minute to notice a dead one."},
-		Next:     e.checkAgain("if this lasts, check the route and the firewall from this host to port 50000"),
+		Next:     e.checkAgain("if this lasts, " + checkPath),
 	}
+
+	if !nodes[0].PortClosed {
+		return d
+	}
+
+	d.Evidence = append(d.Evidence, "Connections to port 50000 are refused, as they are until apid has started.")
+	if slices.ContainsFunc(nodes, func(n Node) bool { return !n.ControlPlane }) {
+		d.Evidence = append(d.Evidence, "After a boot, the apid of a worker waits for a certificate from a control plane.")
+	}
+
+	d.Next = e.awaitHealth()
+	d.Instead = []advice.Step{advice.ByHand(checkPath).If("if the machine has not just booted")}
+
+	if nodes[0].BMC != "" {
+		d.Instead = slices.Insert(d.Instead, 0, e.openConsole(nodes).If("to see what apid waits for"))
+	}
+
+	return d
 }
 
 func (e examination) describeNoQuorum(nodes []Node) Diagnosis {

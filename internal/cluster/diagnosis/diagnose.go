@@ -190,10 +190,11 @@ func attributeSilenceToQuorum(byCause map[Cause][]Node) {
 // groupByCommand keeps the nodes of a cause together, unless its command is for one machine.
 func groupByCommand(cause Cause, nodes []Node) [][]Node {
 	if cause == InPOST {
-		stuck := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.isStuckInPOST() })
-		others := slices.DeleteFunc(slices.Clone(nodes), Node.isStuckInPOST)
+		return splitByWait(nodes, func(n Node) bool { return !n.isStuckInPOST() })
+	}
 
-		return slices.DeleteFunc([][]Node{stuck, others}, func(group []Node) bool { return len(group) == 0 })
+	if cause == TalosUnreachable {
+		return splitByWait(nodes, func(n Node) bool { return n.PortClosed })
 	}
 
 	size := max(len(nodes), 1)
@@ -202,4 +203,12 @@ func groupByCommand(cause Cause, nodes []Node) [][]Node {
 	}
 
 	return slices.Collect(slices.Chunk(nodes, size))
+}
+
+// splitByWait puts the nodes that need an operator before those that may recover by themselves.
+func splitByWait(nodes []Node, mayRecover func(Node) bool) [][]Node {
+	stuck := slices.DeleteFunc(slices.Clone(nodes), mayRecover)
+	others := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !mayRecover(n) })
+
+	return slices.DeleteFunc([][]Node{stuck, others}, func(group []Node) bool { return len(group) == 0 })
 }

@@ -34,6 +34,9 @@ var (
 	heldAndDown = node{Reach: diagnosis.Silent, Hold: hold}
 	stale       = node{Reach: diagnosis.Silent, Power: diagnosis.Off, StaleEtcd: "it has missed a restore"}
 
+	firewalled  = node{Reach: diagnosis.Silent, Power: diagnosis.On, Heartbeat: true}
+	withoutAPID = node{Reach: diagnosis.Silent, Power: diagnosis.On, Heartbeat: true, PortClosed: true}
+
 	inPOST   = reporting(bmcreport.Reading{Stage: bmcreport.InPOST})
 	halted   = reporting(bmcreport.Reading{Stage: bmcreport.InPOST, Faults: []bmcreport.Fault{{Severity: bmcreport.Critical, Part: "DIMM A1"}}})
 	updating = reporting(bmcreport.Reading{Stage: bmcreport.InPOST, Update: "BIOS"})
@@ -42,12 +45,11 @@ var (
 
 	// states has every value of each fact that decides about a step.
 	states = []node{
-		healthy, unhealthy, off, silent, maintenance, heldAndDown, stale, inPOST, updating, atVolume, atPull,
+		healthy, unhealthy, off, silent, maintenance, heldAndDown, stale, inPOST, updating, atVolume, atPull, firewalled, withoutAPID,
 		{},
 		{Reach: diagnosis.Silent},
 		{Reach: diagnosis.Isolated, Power: diagnosis.On},
 		{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: diagnosis.MachineFacts{Starting: true}},
-		{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: diagnosis.MachineFacts{Heartbeat: true}},
 		{Reach: diagnosis.Silent, Power: diagnosis.On, MachineFacts: diagnosis.MachineFacts{Fallback: "v1.13.9"}},
 		{Reach: diagnosis.Silent, Power: diagnosis.Off, MachineFacts: diagnosis.MachineFacts{WipedBy: "r1"}},
 		{Reach: diagnosis.Silent, Power: diagnosis.Off, Job: diagnosis.Owns},
@@ -312,6 +314,18 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 		"a silent worker does not hide a lost quorum": {
 			[]node{unhealthy, unhealthy, unhealthy, {Reach: diagnosis.Silent}},
 			answer{diagnosis.NoQuorum, "provision cluster health prod --timeout 10m", []advice.Verb{advice.ConfigApply}},
+		},
+		"a Ready worker whose port is closed is awaited": {
+			[]node{healthy, healthy, healthy, withoutAPID},
+			answer{diagnosis.TalosUnreachable, "provision cluster health prod --timeout 10m", []advice.Verb{advice.Console}},
+		},
+		"a Ready worker whose packets are dropped is not awaited": {
+			[]node{healthy, healthy, healthy, firewalled},
+			answer{diagnosis.TalosUnreachable, "provision cluster health prod", nil},
+		},
+		"a worker whose port is closed does not hide one behind a firewall": {
+			[]node{healthy, healthy, healthy, withoutAPID, firewalled},
+			answer{diagnosis.TalosUnreachable, "provision cluster health prod", nil},
 		},
 		"a control plane that has missed a restore stays off": {
 			[]node{healthy, healthy, stale, healthy},

@@ -108,6 +108,8 @@ type MachineFacts struct {
 	Starting bool `json:"starting,omitempty"`
 	// Heartbeat means that Kubernetes reports its Node as Ready.
 	Heartbeat bool `json:"heartbeat,omitempty"`
+	// PortClosed means that a node with a Heartbeat refuses connections to its Talos API. Talos' firewall drops them instead.
+	PortClosed bool `json:"portClosed,omitempty"`
 	// Fallback is the Talos version that it ran before an upgrade which was never confirmed.
 	Fallback string `json:"fallback,omitempty"`
 	// NoNetworkBoot means that a network boot cannot bring Fallback back, as with virtual media.

@@ -2,7 +2,9 @@ package probe
 
 import (
 	"cmp"
+	"errors"
 	"slices"
+	"syscall"
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/boots"
@@ -38,6 +40,7 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	}
 	if object := n.object(); object != nil {
 		m.Heartbeat = object.Ready
+		m.PortClosed = object.Ready && errors.Is(n.vitals.Err, syscall.ECONNREFUSED)
 	}
 	if n.known.Fallback != nil {
 		m.Fallback = n.known.Fallback.Version
