@@ -237,6 +237,20 @@ func TestI24TheFirstBlockerGivesTheStatusAndTheNextCommand(t *testing.T) {
 			},
 			summary{web.ConditionBlocked, []string{web.BlockerRolloutBlocked}, "git pull --rebase && git revert --no-edit --no-merges a..b && git push"},
 		},
+		"a commit after the version without an installer": {
+			func(f *condition.Facts) {
+				f.Rollout = web.UpgradeInfo{Waits: "a retry", Blocked: "no image", Obstacles: []web.Obstacle{{Code: "image-not-found"}}}
+				f.Inventory.Loaded = f.Comparison.Time.Add(time.Second)
+			},
+			summary{Status: web.ConditionUnknown},
+		},
+		"a comparison after the revert of the version without an installer": {
+			func(f *condition.Facts) {
+				f.Rollout = web.UpgradeInfo{Waits: "a retry", Blocked: "no image", Obstacles: []web.Obstacle{{Code: "image-not-found"}}}
+				f.Record.Started = &record.StartedRollout{Automatic: true, LacksImage: true}
+			},
+			summary{Status: web.ConditionReady},
+		},
 		"a downgrade": {
 			needs(web.Rollout{Automatic: true, Findings: []web.Obstacle{{Code: "downgrade"}}}),
 			summary{web.ConditionBlocked, []string{web.BlockerRolloutBlocked}, "provision upgrade --cluster prod --stops --downgrade"},

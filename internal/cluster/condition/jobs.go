@@ -245,10 +245,11 @@ func (f Facts) describeSuspension(s web.Suspension) web.Blocker {
 // acceptingFlags are the flags with which an operator accepts what a finding refuses.
 var acceptingFlags = map[upgrade.Code]string{upgrade.CodeDowngrade: "--downgrade", upgrade.CodeSingleNode: "--single-node"}
 
+func (f Facts) hasBegunRollout() bool { return len(f.Rollout.Nodes) > 0 && f.Rollout.Finished.IsZero() }
+
 // startRollout returns the step that carries out a rollout, with the flags that its findings ask for.
 func (f Facts) startRollout(r web.Rollout) advice.Step {
-	hasBegun := len(f.Rollout.Nodes) > 0 && f.Rollout.Finished.IsZero()
-	if hasBegun && f.Rollout.Blocked != "" { // no second one may start beside it
+	if f.hasBegunRollout() && f.Rollout.Blocked != "" { // no second one may start beside it
 		return f.continueRollout()
 	}
 	kind := rollout.Of(r.Kind)
@@ -287,10 +288,28 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 	for _, r := range f.rollouts() {
 		add(r)
 	}
-	if u := f.Rollout; u.Blocked != "" && len(found) == 0 && len(f.Suspensions) == 0 {
+	if u := f.Rollout; u.Blocked != "" && len(found) == 0 && len(f.Suspensions) == 0 && !f.isWaitOutdated() {
 		add(waitingRollout(u))
 	}
 	return found
+}
+
+// isWaitOutdated reports whether a commit may have removed what the waiting rollout has run into. The daemon only drops
+// that rollout after its own next comparison.
+func (f Facts) isWaitOutdated() bool {
+	if f.hasBegunRollout() || f.Comparison.Time.IsZero() {
+		return false
+	}
+
+	if f.Comparison.Time.Before(f.Inventory.Loaded) {
+		return true
+	}
+
+	started := f.Record.Started
+	isOfInventory := started != nil && started.Automatic && started.LacksImage
+	awaitsImage := slices.ContainsFunc(f.Rollout.Obstacles, func(o web.Obstacle) bool { return o.Code == rollout.CodeImageNotFound })
+
+	return isOfInventory && awaitsImage && f.isCompared() && len(missingImages(f)) == 0
 }
 
 // awaitsTalosUpgrade reports whether an obstacle of a Kubernetes upgrade is left to a Talos upgrade that can start. One commit
