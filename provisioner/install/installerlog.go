@@ -62,7 +62,7 @@ func adviseFailedInstaller(n inventory.Node) string {
 // adviseStuckInstaller is for a node that responds from memory. Talos retries a pull only for a while.
 func adviseStuckInstaller(n inventory.Node) string {
 	return fmt.Sprintf("it usually cannot pull its installer image: check machine.install.image, DNS, the gateway and the registry; "+
-		"%s sends a corrected config and keeps waiting; if the error stays after that, start over with `%s`",
+		"%s sends a corrected config and keeps waiting; for another Talos version or installer image, or if the error stays, start over with `%s`",
 		advice.Install.Of(n.Cluster).Inline(), reinstallCommand(n, Request{}))
 }
 

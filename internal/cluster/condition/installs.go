@@ -54,7 +54,7 @@ func (f Facts) explainFailure(b web.Blocker) web.Blocker {
 		b.Detail = line + " ... (" + advice.Describe.Of(f.Cluster, n.Name).Inline() + ")"
 	}
 	b.Step = b.Step.After(cmp.Or(n.Hint, "remove that cause"))
-	b.Instead = slices.Concat(f.offerOtherVersion(), diagnosis.OfferDeadRemoval(f.machineFacts, failed), b.Instead)
+	b.Instead = slices.Concat(f.offerOtherVersion(failed), diagnosis.OfferDeadRemoval(f.machineFacts, failed), b.Instead)
 
 	return b
 }
@@ -80,9 +80,11 @@ func (f Facts) isOutdated(node string) bool {
 }
 
 // offerOtherVersion is for a version that the running nodes have not proven yet.
-func (f Facts) offerOtherVersion() []advice.Step {
+func (f Facts) offerOtherVersion(failed []string) []advice.Step {
 	r := first(f.rollouts(), func(r web.Rollout) bool { return rollout.Of(r.Kind).Version == rollout.TalosVersion })
-	if r.Target == "" {
+	othersLackIt := slices.ContainsFunc(r.Nodes, func(n web.RolloutNode) bool { return !slices.Contains(failed, n.Node) })
+
+	if r.Target == "" || !othersLackIt {
 		return nil
 	}
 
@@ -131,6 +133,10 @@ func failedInstallations(f Facts) []web.Blocker {
 	b.Step = advice.Install.Of(f.Cluster, b.Nodes...).Run()
 
 	return []web.Blocker{f.explainFailure(b)}
+}
+
+func (f Facts) isFailedInstallation(node string) bool {
+	return slices.ContainsFunc(failedInstallations(f), func(b web.Blocker) bool { return slices.Contains(b.Nodes, node) })
 }
 
 // IsOvercome reports whether the failure of a node's last installation has nothing to say any more, because the node is healthy,

@@ -279,7 +279,7 @@ func blockedRollouts(f Facts) (found []web.Blocker) {
 		flagLength := func(o web.Obstacle) int { return len(acceptingFlags[upgrade.Code(o.Code)]) }
 		for _, o := range slices.SortedStableFunc(slices.Values(r.Findings), func(a, b web.Obstacle) int { return flagLength(a) - flagLength(b) }) {
 			isTold := slices.ContainsFunc(slices.Concat(found, missingImages(f)), func(told web.Blocker) bool { return told.Reason == o.Code })
-			isExplained := isTold || f.isSymptom(o.Code, o.Nodes...) || f.awaitsTalosUpgrade(o)
+			isExplained := isTold || f.isSymptom(o.Code, o.Nodes...) || f.awaitsTalosUpgrade(o) || f.awaitsInstallation(o)
 			if !o.LeavesOut && o.Code != string(upgrade.CodeUnfinished) && !isExplained {
 				found = append(found, f.describeObstacle(r, o))
 			}
@@ -310,6 +310,13 @@ func (f Facts) isWaitOutdated() bool {
 	awaitsImage := slices.ContainsFunc(f.Rollout.Obstacles, func(o web.Obstacle) bool { return o.Code == rollout.CodeImageNotFound })
 
 	return isOfInventory && awaitsImage && f.isCompared() && len(missingImages(f)) == 0
+}
+
+// awaitsInstallation reports whether an obstacle is left to unfinished installations, whose blockers know why they have ended.
+func (f Facts) awaitsInstallation(o web.Obstacle) bool {
+	lacksBlocker := func(node string) bool { return !f.isInOpenJob(node) && !f.isFailedInstallation(node) }
+
+	return o.Code == string(upgrade.CodeNeverReady) && len(o.Nodes) > 0 && !slices.ContainsFunc(o.Nodes, lacksBlocker)
 }
 
 // awaitsTalosUpgrade reports whether an obstacle of a Kubernetes upgrade is left to a Talos upgrade that can start. One commit

@@ -2,6 +2,7 @@ package condition_test
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,10 +14,14 @@ import (
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-const resumeProd = "provision resume --cluster prod"
+const (
+	resumeProd  = "provision resume --cluster prod"
+	reinstallN1 = "provision install --cluster prod --node n1 --reinstall n1"
+)
 
 var (
 	healthyWorker = web.NodeHealth{Status: lifecycle.Healthy, Member: true}
@@ -64,6 +69,43 @@ func TestI24AWipedMemberIsInstalledBeforeItsRebootGoesOn(t *testing.T) {
 
 	if c := condition.Of(f); c.Blockers[0].Run != "i1" || c.Next != resumeProd {
 		t.Errorf("the first blocker is %+v", c.Blockers[0])
+	}
+}
+
+// stuckInInstaller returns the facts of a cluster whose reinstalled n1 cannot pull its installer, and which is in the way of an upgrade of some nodes.
+func stuckInInstaller(differing ...web.RolloutNode) condition.Facts {
+	installing := web.NodeHealth{Status: lifecycle.Degraded, Member: true, Machine: diagnosis.MachineFacts{NeverReady: true}}
+
+	f := reinstalling(store.Node{Cause: string(install.CauseNotInstalled)}, installing, true)
+	f.Record.Open[0].Overtaken = true
+	f.Record.Open[0].Command = reinstallN1
+
+	neverReady := web.Obstacle{Code: string(upgrade.CodeNeverReady), Nodes: []string{"n1"}}
+	f.Comparison.Rollouts = []web.Rollout{{Kind: "talos", Target: "v1.13.4", Automatic: true, Nodes: differing, Findings: []web.Obstacle{neverReady}}}
+
+	return f
+}
+
+func TestI24AFailedInstallationHasTheOnlyStepForTheRolloutThatItBlocks(t *testing.T) {
+	t.Parallel()
+
+	c := condition.Of(stuckInInstaller(web.RolloutNode{Node: "n1"}))
+
+	if len(c.Blockers) != 1 || c.Blockers[0].Cause != diagnosis.InstallFailed || c.Next != reinstallN1 {
+		t.Errorf("the blockers are %+v", c.Blockers)
+	}
+}
+
+func TestAVersionThatTheOtherNodesRunIsNotBlamedForAFailedInstallation(t *testing.T) {
+	t.Parallel()
+
+	for differing, isBlamed := range map[string]bool{"n1": false, "n2": true} {
+		b := condition.Of(stuckInInstaller(web.RolloutNode{Node: differing})).Blockers[0]
+
+		isEdit := func(s advice.Step) bool { return s.String() == "" }
+		if slices.ContainsFunc(b.Instead, isEdit) != isBlamed {
+			t.Errorf("while %s lacks the version, the alternatives are %+v", differing, b.Instead)
+		}
 	}
 }
 
