@@ -213,7 +213,16 @@ func (w *world) isTheCase(a alternative, cause string) bool {
 
 // awaitRecovery lets time pass, once for the same facts.
 func (w *world) awaitRecovery(d diagnosis) bool {
-	return strings.Contains(d.next, "--timeout") && w.history.noteAttempt(d.next, w.describeFacts())
+	if !strings.Contains(d.next, "--timeout") || !w.history.noteAttempt(d.next, w.describeFacts()) {
+		return false
+	}
+
+	if len(w.lateAPIs) > 0 {
+		w.cutNetwork(fleet.CutNothing, w.lateAPIs)
+		w.lateAPIs = nil
+	}
+
+	return true
 }
 
 // runAfterWork runs the command that follows work by hand, when nothing is left of that.

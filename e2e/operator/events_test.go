@@ -38,6 +38,8 @@ const (
 	jumboFrames   eventKind = "jumbo frames"
 	otherPatch    eventKind = "another patch instead"
 	swappedServer eventKind = "another server, without a word, for"
+	correctedDisk eventKind = "corrected installDisk"
+	lateAPI       eventKind = "late Talos API of"
 )
 
 // kindOrder keeps the stories of the seeds the same from run to run.
@@ -104,6 +106,8 @@ var eventKinds = map[eventKind]kindOfEvent{
 	jumboFrames:   {startsJob: true, apply: commitJumboFrames},
 	otherPatch:    {apply: replacePatch},
 	swappedServer: {apply: swapServerSilently},
+	correctedDisk: {apply: correctInstallDisks},
+	lateAPI:       {apply: delayTalosAPI},
 }
 
 func hasSpare(s story) bool { return !s.has(addNode) && !s.has(deadMirror) }
@@ -312,6 +316,12 @@ func cutSitePower(w *world, e event) {
 	}
 }
 
+// delayTalosAPI closes the port of workers whose apid still waits for its certificate. Only time ends that.
+func delayTalosAPI(w *world, e event) {
+	w.cutNetwork(fleet.CutTalos, e.nodes)
+	w.lateAPIs = e.nodes
+}
+
 func silenceBMC(w *world, e event) { w.undergo(fleet.BMCSilence, e.nodes...) }
 
 // replaceDeadServer follows the manual's "Replace a dead server", with a server that a removal has freed if there is one.
@@ -350,6 +360,8 @@ func replaceSystemDisk(w *world, e event) {
 	installation.awaitsAdvice = !e.variant
 	w.startTask(installation)
 }
+
+func correctInstallDisks(w *world, _ event) { w.run("provision cluster init prod --install-disk auto") }
 
 // replaceBoard follows the manual's "Replace a mainboard or a NIC", up to the release.
 func replaceBoard(w *world, e event) {

@@ -40,6 +40,10 @@ var knownDays = map[string]story{
 	"the site loses its power while the daemon is idle": {hasDaemon: true, events: []event{
 		{kind: siteOutage, variant: true},
 	}},
+	"the Talos API of the workers starts late after a cold start": {hasDaemon: true, events: []event{
+		{kind: siteOutage, variant: true, until: atRest},
+		{kind: lateAPI, nodes: workers},
+	}},
 	"the site loses its power without a daemon": {events: []event{
 		{kind: siteOutage},
 	}},
@@ -89,6 +93,11 @@ var knownDays = map[string]story{
 	}},
 	"a version without an installer is merged": {hasDaemon: true, events: []event{
 		{kind: badVersion, variant: true},
+	}},
+	"the daemon installs a new disk with a version without an installer": {hasDaemon: true, pinsDisks: true, events: []event{
+		{kind: swappedDisk, nodes: []string{"node-04"}, variant: true, until: atRest},
+		{kind: badVersion, variant: true, until: atRest},
+		{kind: correctedDisk},
 	}},
 	"the file of a worker that is off moves, and the state is lost": {hasDaemon: true, events: []event{
 		{kind: powerLoss, nodes: []string{"node-04"}, until: atRest},

@@ -44,6 +44,7 @@ type world struct {
 	isHeld, isSilent, isBroken map[string]bool
 	hasOldFile                 map[string]bool
 	troubled                   map[eventKind][]string // the operator only knows them from a screen
+	lateAPIs                   []string               // the nodes whose Talos API starts once the operator waits
 	tasks                      []*task
 	lastChange                 string // the commit that a revert takes back
 	freed                      string // a removed server that is still in the rack
@@ -270,6 +271,16 @@ func (w *world) undergo(hardwareEvent string, names ...string) {
 			delete(w.isSilent, name)
 		case fleet.BMCRecovery, fleet.NICSwap:
 			delete(w.isSilent, name)
+		}
+	}
+}
+
+func (w *world) cutNetwork(cut fleet.Cut, names []string) {
+	w.disturb()
+
+	for _, name := range names {
+		if err := w.machine(name).Cut(w.t.Context(), cut); err != nil {
+			w.t.Fatal(err)
 		}
 	}
 }
