@@ -38,7 +38,7 @@ const (
 	jumboFrames   eventKind = "jumbo frames"
 	otherPatch    eventKind = "another patch instead"
 	swappedServer eventKind = "another server, without a word, for"
-	correctedDisk eventKind = "corrected installDisk"
+	correctedDisk eventKind = "corrected installDisk of"
 	lateAPI       eventKind = "late Talos API of"
 )
 
@@ -106,7 +106,7 @@ var eventKinds = map[eventKind]kindOfEvent{
 	jumboFrames:   {startsJob: true, apply: commitJumboFrames},
 	otherPatch:    {apply: replacePatch},
 	swappedServer: {apply: swapServerSilently},
-	correctedDisk: {apply: correctInstallDisks},
+	correctedDisk: {apply: correctInstallDisk},
 	lateAPI:       {apply: delayTalosAPI},
 }
 
@@ -361,7 +361,16 @@ func replaceSystemDisk(w *world, e event) {
 	w.startTask(installation)
 }
 
-func correctInstallDisks(w *world, _ event) { w.run("provision cluster init prod --install-disk auto") }
+// correctInstallDisk needs a status that names the node's file in the operator's clone, and not in the daemon's checkout.
+func correctInstallDisk(w *world, e event) {
+	file := w.repo.findNodeFile(e.nodes[0])
+
+	if !strings.Contains(w.readViews().status, " "+file+":") {
+		w.judge.report(ruleGuided, "the status does not name %s", file)
+	}
+
+	w.run("provision cluster init prod --install-disk auto")
+}
 
 // replaceBoard follows the manual's "Replace a mainboard or a NIC", up to the release.
 func replaceBoard(w *world, e event) {

@@ -97,7 +97,7 @@ var knownDays = map[string]story{
 	"the daemon installs a new disk with a version without an installer": {hasDaemon: true, pinsDisks: true, events: []event{
 		{kind: swappedDisk, nodes: []string{"node-04"}, variant: true, until: atRest},
 		{kind: badVersion, variant: true, until: atRest},
-		{kind: correctedDisk},
+		{kind: correctedDisk, nodes: []string{"node-04"}},
 	}},
 	"the file of a worker that is off moves, and the state is lost": {hasDaemon: true, events: []event{
 		{kind: powerLoss, nodes: []string{"node-04"}, until: atRest},
