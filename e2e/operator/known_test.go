@@ -99,6 +99,10 @@ var knownDays = map[string]story{
 		{kind: badVersion, variant: true, until: atRest},
 		{kind: correctedDisk, nodes: []string{"node-04"}},
 	}},
+	"a new disk is installed before any upgrade has missed the installer": {hasDaemon: true, events: []event{
+		{kind: swappedDisk, nodes: []string{"node-04"}, until: afterStep},
+		{kind: badVersion, variant: true},
+	}},
 	"the file of a worker that is off moves, and the state is lost": {hasDaemon: true, events: []event{
 		{kind: powerLoss, nodes: []string{"node-04"}, until: atRest},
 		{kind: moveNode, nodes: []string{"node-04"}, until: atRest},

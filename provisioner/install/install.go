@@ -381,8 +381,9 @@ func (db *diskBoot) installFailed(ctx context.Context) (transition, error) {
 	case db.installer.output != "":
 		return transition{}, db.installerFailed()
 	case seen.what != "" && isCurrent && !n.trace.observed().returned:
-		f := failed(CauseNotInstalled, "after %s: %s%s", timeout, last, db.lastWords(ctx))
-		f.Hint = adviseStuckInstaller(n.Node)
+		logged := db.lastWords(ctx)
+		f := failed(CauseNotInstalled, "after %s: %s%s", timeout, last, logged)
+		f.Hint = adviseStuckInstaller(n.Node, logged)
 		return transition{}, f
 	}
 

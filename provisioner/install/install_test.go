@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -74,6 +75,39 @@ func TestWhatCountsAsInstalled(t *testing.T) {
 				t.Errorf("%+v, want it installed: %v", next, tt.says == "")
 			case tt.cause == "" && !strings.Contains(n.diskBoot.lastSighting.what, tt.says):
 				t.Errorf("it tells %q, want %q", n.diskBoot.lastSighting.what, tt.says)
+			}
+		})
+	}
+}
+
+func TestI24AnInstallerImageThatDoesNotExistIsNotWaitedForAgain(t *testing.T) {
+	t.Parallel()
+
+	const failedPull = `task install (1/1): failed: failed to pull image "registry.example/installer:v1.13.7": `
+
+	for logged, offersRetry := range map[string]bool{
+		failedPull + "registry.example/installer:v1.13.7: not found": false,
+		failedPull + "dial tcp 10.0.0.9:443: no route to host":       true,
+		"error: volume STATE not found":                              true,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			installing := etcdOf(board1, false)
+			installing.Stage = "installing"
+
+			s := &site{logged: logged, running: map[string]talos.Running{"10.0.0.1": installing}}
+			s.answers = map[string]talos.Observation{"10.0.0.1": {State: talos.Configured}}
+			_, n, _ := inLife(t, s, Configured, stepNone)
+
+			if _, err := n.diskBoot.lookInstalled(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+
+			_, err := n.diskBoot.installFailed(t.Context())
+			hint := classify(err).Advice()
+
+			hasRetry := strings.Contains(hint, advice.Install.Of(n.Cluster).Inline())
+			if hasRetry != offersRetry || !strings.Contains(hint, reinstallCommand(n.Node, Request{})) {
+				t.Errorf("after %q, the hint is %q", logged, hint)
 			}
 		})
 	}

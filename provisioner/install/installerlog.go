@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/machinestatus"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 )
@@ -60,7 +61,13 @@ func adviseFailedInstaller(n inventory.Node) string {
 }
 
 // adviseStuckInstaller is for a node that responds from memory. Talos retries a pull only for a while.
-func adviseStuckInstaller(n inventory.Node) string {
+func adviseStuckInstaller(n inventory.Node, logged string) string {
+	if machinestatus.LogsAbsentImage(logged) { // no retry helps, and a node that is installing takes no other image
+		return fmt.Sprintf("the registry does not have the installer image that the node was given: "+
+			"correct talosVersion, the schematic or machine.install.image if that is not done yet; then start over with `%s`",
+			reinstallCommand(n, Request{}))
+	}
+
 	return fmt.Sprintf("it usually cannot pull its installer image: check machine.install.image, DNS, the gateway and the registry; "+
 		"%s sends a corrected config and keeps waiting; for another Talos version or installer image, or if the error stays, start over with `%s`",
 		advice.Install.Of(n.Cluster).Inline(), reinstallCommand(n, Request{}))

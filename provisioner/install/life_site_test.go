@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -20,6 +21,9 @@ import (
 
 // site has the scripted Talos, cluster and BMCs of a test's nodes.
 type site struct {
+	// logged, if set, is the newest error in the log of every node.
+	logged string
+
 	noAccess // for calls that these tests do not make
 
 	mu sync.Mutex
@@ -90,7 +94,7 @@ func (s *site) LastWords(_ context.Context, host string) (string, error) {
 	if !s.running[host].Reached {
 		return "", errors.New("it does not answer")
 	}
-	return "failed to pull the installer", nil
+	return cmp.Or(s.logged, "failed to pull the installer"), nil
 }
 
 func (s *site) Inspect(_ context.Context, host string) talos.Running {

@@ -12,6 +12,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/talos-provision/provision/internal/cluster/machinestatus"
 )
 
 // pullTimeout limits a pull. The node itself gives up after 20 min.
@@ -154,20 +156,8 @@ func layerLine(id string, p *machine.ImageServicePullLayerProgress) string {
 	return line
 }
 
-// imageAbsences are messages of containerd if a registry does not have an image. The Image Factory
-// answers 400 for a version or schematic that it cannot build (siderolabs/image-factory#103).
-var imageAbsences = []string{"not found", "400 Bad Request", "404 Not Found", "manifest unknown", "pull access denied"}
-
 func imageAbsent(s *status.Status) bool {
-	if s.Code() == codes.NotFound {
-		return true
-	}
-	for _, text := range imageAbsences {
-		if strings.Contains(s.Message(), text) {
-			return true
-		}
-	}
-	return false
+	return s.Code() == codes.NotFound || machinestatus.IsImageAbsent(s.Message())
 }
 
 // pullError removes the config's values, because containerd names the URL of the mirror (I9).
