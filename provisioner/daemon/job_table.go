@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -44,6 +45,16 @@ func (t *jobTable) findJob(id string) *job {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.byID[id]
+}
+
+// findObstructing returns the job because of which addJob has refused another, or nil for any other error.
+func (t *jobTable) findObstructing(err error) *job {
+	refusal, ok := errors.AsType[*web.Error](err)
+	if !ok || len(refusal.Busy) == 0 {
+		return nil
+	}
+
+	return t.findJob(refusal.Busy[0].Run)
 }
 
 func (t *jobTable) listJobs() []*job {

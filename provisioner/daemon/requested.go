@@ -34,6 +34,7 @@ type requestedUpgrade struct {
 	problem   string
 	obstacles []web.Obstacle
 	backoff   backoff // the upgrade waits until its end
+	behind    *job    // had the cluster at the last attempt, or nil
 	working   bool    // the request of a person is being executed
 	// inherited means that an earlier process has left it unfinished.
 	inherited bool
@@ -41,6 +42,9 @@ type requestedUpgrade struct {
 
 // waitsOutProblems reports whether the daemon tries again after an error, because no operator has seen it.
 func (r *requestedUpgrade) waitsOutProblems() bool { return r.Automatic || r.inherited }
+
+// isBehindJob reports whether the job that has kept the upgrade from starting is still active.
+func (r *requestedUpgrade) isBehindJob() bool { return r.behind != nil && r.behind.active() }
 
 // rolloutQueue has the rollouts that the daemon has to start or continue, one for each cluster.
 type rolloutQueue struct {

@@ -117,6 +117,62 @@ func TestAnOwedStepAfterDoesNotWaitForTheWindow(t *testing.T) {
 	until(t, "the step", func() bool { return h.executed() != "" })
 }
 
+func TestAnUpgradeBehindAnInstallationIsNotBlockedAndFollowsIt(t *testing.T) {
+	t.Parallel()
+
+	h, d := newUpgrading(t, openState(t), done)
+	h.opens = time.Now().Add(24 * time.Hour)
+	fetched := make(chan struct{})
+	h.prepare = func(ctx context.Context, _ int64) error {
+		select {
+		case <-fetched:
+		case <-ctx.Done():
+		}
+
+		return ctx.Err()
+	}
+
+	var waiting web.UpgradeInfo
+	waitsFor := func(what string) func() bool {
+		return func() bool {
+			all, err := d.Upgrades(t.Context())
+			if err != nil || len(all) != 1 {
+				return false
+			}
+			waiting = all[0]
+
+			return strings.Contains(waiting.Waits, what)
+		}
+	}
+
+	start(t, d, versions("g1", "v1.14.1"))
+	noted(t, d)
+	until(t, "the wait for the window", waitsFor(waitsForWindow))
+
+	added := node("node-2", true)
+	added.TalosVersion = "v1.13.9"
+	d.Apply(generation("g2", inUse(d).Tree.Nodes[0], added))
+	until(t, "the installation", func() bool { return h.prepared.Load() > 0 })
+
+	installation := d.jobs.activeJobs("demo")[0].past.ID
+	h.set(func() { h.opens = time.Time{} })
+	until(t, "the wait for the installation", func() bool {
+		if waitsFor(installation)() {
+			return true
+		}
+		d.queue.retryUpgrades()
+
+		return false
+	})
+
+	if blocked := d.queue.blockedUpgrades(); waiting.Blocked != "" || len(blocked) > 0 || !waiting.Until.IsZero() {
+		t.Errorf("the upgrade is blocked by %q (%v), or pauses until %v", waiting.Blocked, blocked, waiting.Until)
+	}
+
+	close(fetched)
+	until(t, "the upgrade", func() bool { return h.executed() != "" })
+}
+
 func TestABlockedUpgradeIsNotBegunAgainWhileItsCheckFails(t *testing.T) {
 	t.Parallel()
 	h, d := newUpgrading(t, openState(t), func(context.Context) error { return upgrade.ErrParked })

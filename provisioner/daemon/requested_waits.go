@@ -40,12 +40,33 @@ func (q *rolloutQueue) retryNow(name string) {
 
 // retryLater lets an upgrade wait after an error. Each pause is longer than the previous one.
 func (q *rolloutQueue) retryLater(r *requestedUpgrade, err error) {
+	if other := q.jobs.findObstructing(err); other != nil {
+		q.waitForJob(r, other)
+
+		return
+	}
+
 	q.mu.Lock()
 	r.backoff = r.backoff.next(10*retryInterval, maxUpgradePause)
 	until := r.backoff.until
 	q.mu.Unlock()
 	q.wait(r, err, until)
 }
+
+// waitForJob lets an upgrade follow a job of this daemon. That needs no operator and no pause, so it is no problem.
+func (q *rolloutQueue) waitForJob(r *requestedUpgrade, other *job) {
+	q.mu.Lock()
+	r.behind = other
+	r.waits, r.problem, r.obstacles = "", "", nil
+	r.backoff = backoff{}
+	q.mu.Unlock()
+
+	if !r.Automatic { // an automatic one is probably overtaken by an operator who has started the same
+		q.events.announce(r.Request.Cluster, r.Run, lifecycle.Pending, "the "+kindOf(r.Request).Noun+" is waiting for "+describeEndOf(other), nil)
+	}
+}
+
+func describeEndOf(j *job) string { return "the end of the " + j.past.What() + " " + j.past.ID }
 
 // listObstacles returns the findings of a blocked plan, that of the hold that has stopped a node's turn, or a missing image.
 func listObstacles(problem error) []web.Obstacle {
@@ -73,8 +94,7 @@ func (q *rolloutQueue) wait(r *requestedUpgrade, problem error, until time.Time)
 	isNew := r.waits != why
 	r.waits, r.backoff.until = why, until
 	q.mu.Unlock()
-	wasOvertaken := r.Automatic && errors.Is(problem, web.ErrBusy) // an operator has started a job first, probably the same
-	if isNew && !wasOvertaken {
+	if isNew {
 		q.events.announce(r.Request.Cluster, r.Run, state, "until "+until.UTC().Format("2006-01-02 15:04 MST")+" the "+kindOf(r.Request).Noun+" is waiting for "+why, nil)
 	}
 }
@@ -97,7 +117,7 @@ func (q *rolloutQueue) findDueRequest(cluster string, settings Settings) *reques
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	r := q.requested[cluster]
-	if r == nil || r.working || time.Now().Before(r.backoff.until) {
+	if r == nil || r.working || r.isBehindJob() || time.Now().Before(r.backoff.until) {
 		return nil
 	}
 	if r.Automatic && !settings.allows(r.Request) {

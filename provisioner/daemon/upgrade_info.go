@@ -84,6 +84,10 @@ func (ro *rolloutRunner) listUpgrades() ([]web.UpgradeInfo, error) {
 // describeWait adds what the request waits for.
 func (r *requestedUpgrade) describeWait(info *web.UpgradeInfo, holders []store.Holder) {
 	info.Waits, info.Until = cmp.Or(r.waits, "the next reconciliation of the cluster"), r.backoff.until
+	if r.isBehindJob() {
+		info.Waits = describeEndOf(r.behind)
+	}
+
 	info.Request = new(r.Request)
 	info.NeedsResume = len(info.Nodes) > 0 && info.Finished.IsZero() && r.Run != info.ID && !isHeld(holders, info.Cluster)
 	info.Blocked, info.Obstacles = r.problem, r.obstacles
