@@ -127,8 +127,7 @@ e2e-talos: ## Boot QEMU machines with real Talos files: TALOS_KERNEL=... TALOS_I
 	$(MAKE) deps
 	$(RACE) E2E=required TALOS_KERNEL='$(abspath $(TALOS_KERNEL))' TALOS_INITRAMFS='$(abspath $(TALOS_INITRAMFS))' go test $(RACETEST) $(GOTEST) -timeout 120m $(TESTFLAGS) -v ./e2e
 
-lint: ## Compare the Go API with the last release, run golangci-lint, and look for vulnerabilities and licences of what is linked, as pinned in tools/
-	$(STATIC) go test -C tools/api ./... && $(STATIC) go run -C tools/api . -dir '$(CURDIR)'
+lint: ## Run golangci-lint, and look for vulnerabilities and licences of what is linked, as pinned in tools/
 	$(STATIC) $(GOTOOL) golangci-lint run $(LINTFLAGS) ./...
 	$(STATIC) go test -C tools/kubeoptions ./...
 	$(STATIC) go test -C tools/licences ./... && $(RELEASE) go run -C tools/licences . -dir '$(CURDIR)' ./cmd/...

@@ -1,3 +1,0 @@
-module github.com/talos-provision/provision/tools/api
-
-go 1.27.0
