@@ -62,6 +62,14 @@ func TestI27DegradedDataNeedsConsentAndIsStillAwaited(t *testing.T) {
 		}
 	})
 
+	site.test("after a split brain", func(t *testing.T, s operatorSite) {
+		piraeus := s.StartPiraeus(t, standins.PiraeusOptions{Nodes: []string{"node-02", "node-03"}, TieBreaker: "node-04"})
+		piraeus.SplitBrain("node-03")
+
+		s.planReboot("node-[02-03]").wantNamed(upgrade.CodeStorageDegraded, "pvc-drbd", "node-02", "node-03", "StandAlone")
+		s.provision("cluster", "health", "-o", "json").says(t, exitDone, string(upgrade.CodeStorageDegraded), "pvc-drbd")
+	})
+
 	site.test("with a copy that the rollout has lost for good", func(t *testing.T, s operatorSite) {
 		longhorn := s.StartLonghorn(t, threeWorkers(), standins.Volume{Name: "pvc-lost", Nodes: threeWorkers()}).Data("pvc-lost")
 		longhorn.SetRecovery("node-02", standins.Forever)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/labels"
@@ -26,6 +27,8 @@ type PiraeusOptions struct {
 type Piraeus struct {
 	*Data
 	options PiraeusOptions
+	// standAlone is the node whose replica refuses all connections, or "".
+	standAlone string
 }
 
 // These types are a part of controller/src/main/java/com/linbit/linstor/api/rest/v1/serializer in github.com/LINBIT/linstor-server.
@@ -40,7 +43,15 @@ type (
 		Volumes []linstorVolume `json:"volumes"`
 	}
 	linstorLayer struct {
-		Type string `json:"type"`
+		Type string      `json:"type"`
+		DRBD linstorDRBD `json:"drbd"`
+	}
+	linstorDRBD struct {
+		Connections map[string]linstorConnection `json:"connections,omitempty"`
+	}
+	linstorConnection struct {
+		Connected bool   `json:"connected"`
+		Message   string `json:"message"`
 	}
 	linstorUse struct {
 		InUse bool `json:"in_use"`
@@ -59,10 +70,7 @@ type (
 func (c *Cluster) StartPiraeus(t testing.TB, o PiraeusOptions) *Piraeus {
 	t.Helper()
 	p := &Piraeus{Data: c.newData(o.Nodes), options: o}
-	satellites := append([]string(nil), o.Nodes...)
-	if o.TieBreaker != "" {
-		satellites = append(satellites, o.TieBreaker)
-	}
+	satellites := o.listSatellites()
 
 	api := http.NewServeMux()
 	api.HandleFunc("GET /v1/view/resources", p.serveResources)
@@ -81,6 +89,20 @@ func (c *Cluster) StartPiraeus(t testing.TB, o PiraeusOptions) *Piraeus {
 	return p
 }
 
+func (o PiraeusOptions) listSatellites() []string {
+	if o.TieBreaker == "" {
+		return o.Nodes
+	}
+
+	return append(slices.Clone(o.Nodes), o.TieBreaker)
+}
+
+// SplitBrain leaves the replica of a node StandAlone for good. It gets no more writes, and its disk stays UpToDate.
+func (p *Piraeus) SplitBrain(node string) {
+	p.cluster.change(func() { p.standAlone = node })
+	p.Lose(node)
+}
+
 func (p *Piraeus) step(_ context.Context, v view) {
 	p.observe(v.now, func(node string) string { return identifySatellite(v, node) })
 }
@@ -92,7 +114,7 @@ func identifySatellite(v view, node string) string {
 func (p *Piraeus) serveResources(w http.ResponseWriter, _ *http.Request) {
 	var resources []linstorResource
 	for _, r := range p.replicas {
-		resources = append(resources, p.describeResource(r.Node, describeDisk(r)))
+		resources = append(resources, p.describeResource(r.Node, p.describeDisk(r)))
 	}
 
 	if node := p.options.TieBreaker; node != "" {
@@ -111,19 +133,49 @@ func (p *Piraeus) describeResource(node, disk string) linstorResource {
 	if identifySatellite(p.cluster.view, node) != "" {
 		resource.State = &linstorUse{InUse: node == p.options.Nodes[0]}
 		resource.Volumes[0].State = &linstorDisk{State: disk}
+		resource.Layer.DRBD.Connections = p.describeConnections(node)
 	}
 
 	return resource
 }
 
-// describeDisk follows layer/drbd/drbdstate/DrbdVolume.java. DRBD detaches a disk that has failed.
-func describeDisk(r *replica) string {
+// describeConnections follows apiToResource in Json.java.
+func (p *Piraeus) describeConnections(node string) map[string]linstorConnection {
+	connections := map[string]linstorConnection{}
+	for _, peer := range p.options.listSatellites() {
+		switch {
+		case peer == node:
+		case node == p.standAlone:
+			connections[peer] = linstorConnection{Message: "StandAlone"}
+		case p.isCutOff(node), p.isCutOff(peer):
+			connections[peer] = linstorConnection{Message: "Connecting"}
+		default:
+			connections[peer] = linstorConnection{Connected: true, Message: "Connected"}
+		}
+	}
+
+	return connections
+}
+
+// isCutOff is also true for the first tenth of a recovery, in which a replica has not met its peers yet.
+func (p *Piraeus) isCutOff(node string) bool {
+	r := p.findReplica(node)
+	isConnecting := r != nil && !r.isLost && r.Progress < 0.1
+
+	return isConnecting || node == p.standAlone || identifySatellite(p.cluster.view, node) == ""
+}
+
+// describeDisk follows layer/drbd/drbdstate/DrbdVolume.java. DRBD detaches a disk that has failed. Without fencing, a disk is
+// UpToDate until a peer shows that it is not (disk_state_from_md in drbd/drbd_state.c of github.com/LINBIT/drbd).
+func (p *Piraeus) describeDisk(r *replica) string {
 	switch {
+	case p.isCutOff(r.Node):
+		return "UpToDate"
 	case r.isLost:
 		return "Diskless"
 	case r.IsCurrent():
 		return "UpToDate"
-	case r.Progress < 0.1:
+	case r.Progress < 0.2:
 		return "Outdated"
 	default:
 		return fmt.Sprintf("SyncTarget(%.2f%%)", 100*r.Progress)

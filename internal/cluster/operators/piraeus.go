@@ -1,6 +1,7 @@
 package operators
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -33,6 +34,18 @@ type linstorResource struct {
 			DiskState string `json:"disk_state"`
 		} `json:"state"`
 	} `json:"volumes"`
+	Layer struct {
+		Type string `json:"type"`
+		DRBD struct {
+			// Connections are by the hostname of the peer.
+			Connections map[string]drbdConnection `json:"connections"`
+		} `json:"drbd"`
+	} `json:"layer_object"`
+}
+
+type drbdConnection struct {
+	Connected bool   `json:"connected"`
+	Message   string `json:"message"`
 }
 
 // readLinstorFaults asks the LINSTOR controller, because no Kubernetes object has the state of DRBD.
@@ -67,7 +80,7 @@ func readLinstorFaults(ctx context.Context, c Cluster) ([]workloads.Fault, error
 		return nil, fmt.Errorf("read LINSTOR's resources: %w", err)
 	}
 
-	return findOutdated(replicas), nil
+	return append(findOutdated(replicas), findDisconnected(replicas)...), nil
 }
 
 // findOutdated returns a fault for each replica that is not current. A resource may thus only lack the one that it lacked before.
@@ -93,12 +106,63 @@ func findOutdated(replicas []linstorResource) []workloads.Fault {
 	return sorted
 }
 
-// findBadState returns "" for a replica that is current, or is meant to have no data.
-func (r linstorResource) findBadState() string {
-	hasNoData := slices.ContainsFunc(r.Flags, func(flag string) bool {
+// findDisconnected returns a fault for each two replicas that are UpToDate, but not connected. Without fencing, that state
+// only describes the local disk (disk_state_from_md in DRBD's drbd_state.c), so either may lack the other's writes.
+// A fault is of the pair, so that accepting one replica that is cut off accepts nothing about the others.
+func findDisconnected(replicas []linstorResource) []workloads.Fault {
+	var faults []workloads.Fault
+	earlier := map[string][]linstorResource{}
+	for _, r := range replicas {
+		if r.Layer.Type != "DRBD" || r.hasNoData() || r.findBadState() != "" {
+			continue
+		}
+
+		for _, peer := range earlier[r.Name] {
+			if state := cmp.Or(r.findBadConnection(peer), peer.findBadConnection(r)); state != "" {
+				key := fmt.Sprintf("LINSTOR resource %s between %s and %s", r.Name, min(r.Node, peer.Node), max(r.Node, peer.Node))
+				faults = append(faults, workloads.Fault{Key: key, Missing: 1, Text: "the connection of Piraeus' " + key + " is " + state})
+			}
+		}
+		earlier[r.Name] = append(earlier[r.Name], r)
+	}
+
+	slices.SortFunc(faults, func(a, b workloads.Fault) int { return cmp.Compare(a.Key, b.Key) })
+
+	return faults
+}
+
+// findBadConnection returns "" if the replica says that it is connected to a peer.
+func (r linstorResource) findBadConnection(peer linstorResource) string {
+	connections := r.Layer.DRBD.Connections
+	if len(connections) == 0 {
+		return "in an unknown state"
+	}
+
+	// A hostname may differ from the name of its node. Any of the connections may then be the peer's.
+	candidates := slices.Sorted(maps.Keys(connections))
+	if slices.Contains(candidates, peer.Node) {
+		candidates = []string{peer.Node}
+	}
+
+	for _, host := range candidates {
+		if connection := connections[host]; !connection.Connected {
+			return cmp.Or(connection.Message, "down")
+		}
+	}
+
+	return ""
+}
+
+// hasNoData is true for a replica that is meant to have none.
+func (r linstorResource) hasNoData() bool {
+	return slices.ContainsFunc(r.Flags, func(flag string) bool {
 		return slices.Contains([]string{"DISKLESS", "DRBD_DISKLESS", "TIE_BREAKER", "DELETE", "INACTIVE"}, flag)
 	})
-	if hasNoData {
+}
+
+// findBadState returns "" for a replica whose own disk is current, or that is meant to have no data.
+func (r linstorResource) findBadState() string {
+	if r.hasNoData() {
 		return ""
 	}
 
