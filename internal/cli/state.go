@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -36,7 +37,8 @@ See ` + wording.ManualURL("operations.md"),
 			Use:   "backup FILE",
 			Short: "Write the whole state and the DHCP leases into one file",
 			Long: `The backup is consistent, even while a daemon uses the state. It has the same format
-for a state in a file and in etcd. An existing FILE is not overwritten.` + exitOfState,
+for a state in a file and in etcd. It is checked before it is named FILE, so a damaged
+state leaves no backup. An existing FILE is not overwritten.` + exitOfState,
 			Example:           `  provision state backup provision-state.backup`,
 			Args:              cobra.ExactArgs(1),
 			ValidArgsFunction: anyFile,
@@ -84,7 +86,11 @@ func (a *app) backup(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
-	bytes, err := writeBackup(ctx, c, file)
+	log, err := a.logger()
+	if err != nil {
+		return err
+	}
+	bytes, err := writeBackup(ctx, c, file, log)
 	if err != nil {
 		return &statusError{exitFailed, a.explainNoState(&c, err, filepath.Base(file)).Error()}
 	}
@@ -95,14 +101,14 @@ func (a *app) backup(ctx context.Context, file string) error {
 	return nil
 }
 
-// writeBackup writes the backup completely before it gets its name.
-func writeBackup(ctx context.Context, c settings.File, file string) (bytes int64, err error) {
+// writeBackup writes and verifies the whole backup before it gets its name.
+func writeBackup(ctx context.Context, c settings.File, file string, log *slog.Logger) (bytes int64, err error) {
 	fresh, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".new-*")
 	if err != nil {
 		return 0, fmt.Errorf("write the backup: %w; choose another FILE", err)
 	}
 	defer func() { err = errors.Join(err, os.Remove(fresh.Name())) }()
-	if err := copyState(ctx, c, fresh); err != nil {
+	if err := copyState(ctx, c, fresh, log); err != nil {
 		return 0, err
 	}
 	if !store.IsEtcd(c.StateLocation()) {
@@ -113,6 +119,10 @@ func writeBackup(ctx context.Context, c settings.File, file string) (bytes int64
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return 0, fmt.Errorf("back up the DHCP leases: %w", err)
 		}
+	}
+	if err := store.VerifyBackup(fresh.Name()); err != nil {
+		return 0, fmt.Errorf("the backup could not be restored, so %s was not written: %w; "+
+			"keep your older backups, and run `provision state check`", file, err)
 	}
 	info, err := os.Stat(fresh.Name())
 	if err != nil {
@@ -126,8 +136,8 @@ func writeBackup(ctx context.Context, c settings.File, file string) (bytes int64
 
 // copyState writes the state into a file and closes it. If another process has the state open, that
 // process writes it.
-func copyState(ctx context.Context, c settings.File, out *os.File) error {
-	s, err := readStateOnly(ctx, &c)
+func copyState(ctx context.Context, c settings.File, out *os.File, log *slog.Logger) error {
+	s, err := readStateOnly(ctx, &c, log)
 	switch {
 	case err == nil:
 		err = errors.Join(s.Backup(out), s.Close())
@@ -281,6 +291,10 @@ func (a *app) check(ctx context.Context) error {
 	} else {
 		err = a.printStateReport(report)
 	}
+	if err == nil && report.IsRepairable() {
+		const remedy = "keep it, because the next command or daemon that writes to it repairs that page; then check it again"
+		return &statusError{exitFailed, fmt.Sprintf("the state %s has an invalid meta page: %s", report.Location, remedy)}
+	}
 	if err == nil && len(report.Problems) > 0 {
 		err = &statusError{exitFailed, fmt.Sprintf("the state %s is damaged: %s; move it aside and restore a backup", report.Location, english.Plural(len(report.Problems), "problem", ""))}
 	}
@@ -289,7 +303,7 @@ func (a *app) check(ctx context.Context) error {
 
 // checkState checks the state. If another process has it open, it checks a copy from that process.
 func checkState(ctx context.Context, c settings.File) (report store.Report, err error) {
-	s, err := readStateOnly(ctx, &c)
+	s, err := readStateOnly(ctx, &c, nil) // the report has what it would log
 	copied := errors.Is(err, store.ErrInUse)
 	if copied {
 		file, errCopy := os.CreateTemp("", "provision-check-*")
@@ -297,7 +311,7 @@ func checkState(ctx context.Context, c settings.File) (report store.Report, err 
 			return report, fmt.Errorf("make a copy of the state: %w", errCopy)
 		}
 		defer func() { err = errors.Join(err, os.Remove(file.Name())) }()
-		if err := copyState(ctx, c, file); err != nil {
+		if err := copyState(ctx, c, file, nil); err != nil {
 			return report, err
 		}
 		s, err = store.OpenReadOnly(file.Name())
@@ -334,8 +348,8 @@ func (a *app) printStateReport(r store.Report) error {
 
 // readStateOnly opens the state for reading. It returns store.ErrNoState if there is none yet, and
 // store.ErrInUse if another process uses it.
-func readStateOnly(ctx context.Context, c *settings.File) (*store.Store, error) {
-	options := c.StoreOptions(nil)
+func readStateOnly(ctx context.Context, c *settings.File, log *slog.Logger) (*store.Store, error) {
+	options := c.StoreOptions(log)
 	options.ReadOnly = true
 	s, err := store.Connect(ctx, c.StateLocation(), options)
 	if errors.Is(err, store.ErrNoState) || errors.Is(err, store.ErrInUse) {

@@ -27,7 +27,7 @@ import (
 func stateCLI(t *testing.T, state string, args ...string) (status int, out, errOut string) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	a := &app{in: strings.NewReader(""), out: &stdout, errOut: &stderr, flags: flags{state: state, output: "table"}}
+	a := &app{in: strings.NewReader(""), out: &stdout, errOut: &stderr, flags: flags{state: state, output: "table", logLevel: "warn"}}
 	root := &cobra.Command{Use: "provision", SilenceUsage: true, SilenceErrors: true}
 	root.PersistentFlags().StringVarP(&a.flags.output, "output", "o", "table", "")
 	root.AddCommand(stateCommand(a))

@@ -94,6 +94,16 @@ func rollback(tx *bbolt.Tx) error {
 	return tx.Rollback()
 }
 
+// VerifyBackup reads a whole backup, and returns an error for one that Restore would reject.
+func VerifyBackup(path string) error {
+	backup, err := OpenReadOnly(path)
+	if err != nil {
+		return err
+	}
+
+	return errors.Join(backup.verify(), backup.Close())
+}
+
 // Attach adds a file to a backup, such as the DHCP lease file. It replaces a file with the same
 // name.
 func Attach(backup, name string, content []byte) error {

@@ -32,6 +32,8 @@ type boltDB struct {
 	*localRights
 	db   *bbolt.DB
 	path string
+	// lacksMetaPage means that a meta page is invalid, and that a reader cannot repair it.
+	lacksMetaPage bool
 }
 
 var _ database = (*boltDB)(nil)
@@ -121,8 +123,7 @@ func openFile(path string, readOnly bool) (db *bbolt.DB, err error) {
 	case errors.Is(err, bbolterrors.ErrTimeout):
 		return nil, fmt.Errorf("open the state %s: %w by another provision process; wait for it to exit, or choose another state with --state", path, ErrInUse)
 	case err != nil:
-		return nil, fmt.Errorf("open the state %s: %w; %s", path, err,
-			advice(path, err, "if the file is corrupt, move it aside and restore a backup; without one, holds are lost and installed nodes that are powered off count as new"))
+		return nil, fmt.Errorf("open the state %s: %w; %s", path, err, advice(path, err, adviceOnDamage))
 	}
 	return db, nil
 }
@@ -145,9 +146,18 @@ func (b *boltDB) view(work func(reader) error) error {
 	})
 }
 
+// update returns when both meta pages have the write. It stores holds, suspensions and the end of every job, while the many
+// steps of a job go through batch, and are spared the second commit.
 func (b *boltDB) update(work func(writer) error) error {
 	defer failpoint.AfterStateWrite()
-	return guard(func() error { return b.db.Update(b.with(work)) })
+
+	if err := guard(func() error { return b.db.Update(b.with(work)) }); err != nil {
+		return err
+	}
+
+	_ = b.copyMetaPage() // the write is committed, and the next one reports a disk that has failed
+
+	return nil
 }
 
 func (b *boltDB) batch(work func(writer) error) error {

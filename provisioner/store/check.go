@@ -22,7 +22,12 @@ type Report struct {
 	UnfinishedRuns []Run `json:"unfinishedRuns"`
 	// Problems are the first fifty problems. The list is empty if the state is good.
 	Problems []string `json:"problems"`
+
+	lacksMetaPage bool
 }
+
+// IsRepairable reports whether the only problem ends when the state is next opened for writing.
+func (r *Report) IsRepairable() bool { return r.lacksMetaPage && len(r.Problems) == 1 }
 
 // BucketCount is the number of records of one kind.
 type BucketCount struct {
@@ -62,6 +67,16 @@ func (s *Store) Check() (Report, error) {
 		return r, fmt.Errorf("check the state %s: %w", s.path, err)
 	}
 	return r, nil
+}
+
+// verify is Check with the first problem as an error.
+func (s *Store) verify() error {
+	report, err := s.Check()
+	if err != nil || len(report.Problems) == 0 {
+		return err
+	}
+
+	return fmt.Errorf("%w: %s; %d problems in total", ErrDamaged, report.Problems[0], len(report.Problems))
 }
 
 func (r *Report) count(tx reader, bucket kept) error {
@@ -115,6 +130,10 @@ func (b *boltDB) inspect(r *Report) error {
 			return err
 		}
 		r.Bytes = tx.Size()
+		if r.lacksMetaPage = b.lacksMetaPage; r.lacksMetaPage { // bbolt's check would stop at that page
+			r.problem("file: a meta page is invalid, so the last transaction may be lost")
+			return tx.Rollback()
+		}
 		for err := range tx.Check() {
 			r.problem("file: %v", err)
 		}

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Options say how to open a state. All fields except ReadOnly are for etcd.
+// Options say how to open a state. All fields except ReadOnly and Log are for etcd.
 type Options struct {
 	// Controller is the name of this controller for others. "" means host/pid.
 	Controller string
@@ -28,7 +28,7 @@ type Options struct {
 	CAFile, CertFile, KeyFile string
 	// Username and Password are for etcd. They are never shown (I9).
 	Username, Password string
-	// Log receives the events of the session. nil discards them.
+	// Log receives the events of the session, and warnings about a file. nil discards them.
 	Log *slog.Logger
 }
 

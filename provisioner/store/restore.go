@@ -96,10 +96,7 @@ func sound(path string, o Options) (*boltDB, error) {
 		})
 	}
 	if err == nil {
-		var report Report
-		if report, err = (&Store{db: db, path: db.path}).Check(); err == nil && len(report.Problems) > 0 {
-			err = fmt.Errorf("%w: %s; %d problems in total", ErrDamaged, report.Problems[0], len(report.Problems))
-		}
+		err = (&Store{db: db, path: db.path}).verify()
 	}
 	if err == nil {
 		err = guard(func() error { return db.db.Update(suspendWork) })

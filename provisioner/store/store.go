@@ -70,6 +70,9 @@ func openPath(path string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := db.checkMetaPages(o.Log); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
 	return newStore(db, path, o)
 }
 
