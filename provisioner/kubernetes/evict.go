@@ -33,6 +33,8 @@ type eviction struct {
 	heldFor allowance
 	// due is the time of the next request, or of the next message about heldFor.
 	due time.Time
+	// unmoved is the least that its operator has had left to migrate, or 0 before a migration.
+	unmoved int
 }
 
 // isServing reports whether the workload would lose a Ready pod.
@@ -210,9 +212,9 @@ func (d *drain) request(ctx context.Context, e *eviction) error {
 	e.due = time.Now().Add(d.Retry)
 
 	why := describeRefusal(err)
-	if migration := operators.DescribeMigration(ctx, newOperatorReader(d.cluster), e.pod); migration != "" {
-		why = migration
-		d.clock.Excuse(d.jobTimeout)
+	if migration := operators.FindMigration(ctx, newOperatorReader(d.cluster), e.pod); migration.Left > 0 {
+		why = migration.Text
+		d.allowMigration(e, migration)
 	}
 	d.log.add("pod %s cannot be evicted yet; retrying in %v: %s", nameOf(e.pod), d.Retry, why)
 
@@ -221,6 +223,16 @@ func (d *drain) request(ctx context.Context, e *eviction) error {
 		return nil
 	}
 	return fmt.Errorf("evict the pod %s: %w", nameOf(e.pod), err)
+}
+
+// allowMigration gives each part of a migration the time of a job, because the replicas of a whole node may take far longer.
+func (d *drain) allowMigration(e *eviction, migration operators.Migration) {
+	if migration.Left < e.unmoved {
+		d.clock.Restart()
+	}
+	e.unmoved = min(cmp.Or(e.unmoved, migration.Left), migration.Left)
+
+	d.clock.Excuse(d.jobTimeout)
 }
 
 func (wd *workloadDrain) countLeft(ctx context.Context) (left int, err error) {

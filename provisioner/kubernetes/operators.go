@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -31,10 +32,12 @@ func (u workloadClient) FindLastCopies(ctx context.Context) map[string][]string 
 type operatorReader struct {
 	cluster *Cluster
 	kinds   resources
+	// rooms is empty until CanMove has read it.
+	rooms *rooms
 }
 
 func newOperatorReader(c *Cluster) operatorReader {
-	return operatorReader{cluster: c, kinds: newResources(c)}
+	return operatorReader{cluster: c, kinds: newResources(c), rooms: &rooms{}}
 }
 
 func (r operatorReader) ListGroups(ctx context.Context) ([]string, error) {
@@ -85,6 +88,18 @@ func (r operatorReader) GetFromService(ctx context.Context, namespace, service, 
 	}
 
 	return body, nil
+}
+
+func (r operatorReader) CanMove(ctx context.Context, pod *corev1.Pod) (bool, error) {
+	if r.rooms.nodes == nil {
+		read, err := r.cluster.readRooms(ctx)
+		if err != nil {
+			return false, markForbidden(err)
+		}
+		*r.rooms = read
+	}
+
+	return r.rooms.canMove(pod), nil
 }
 
 // markForbidden lets a caller outside this package recognize a missing permission.

@@ -1,9 +1,11 @@
 package standins
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -17,11 +19,12 @@ const LonghornNamespace = "longhorn-system"
 // DrainPolicy is a value of Longhorn's setting node-drain-policy (types/setting.go).
 type DrainPolicy string
 
-// The policies that move no replica.
+// The policies that the stand-in knows. Only the last one moves replicas.
 const (
 	BlockIfLastReplica    DrainPolicy = "block-if-contains-last-replica"
 	AllowIfReplicaStopped DrainPolicy = "allow-if-replica-is-stopped"
 	AlwaysAllow           DrainPolicy = "always-allow"
+	BlockForEviction      DrainPolicy = "block-for-eviction"
 )
 
 // Volume is a volume of Longhorn.
@@ -29,6 +32,12 @@ type Volume struct {
 	Name string
 	// Nodes have a replica each.
 	Nodes []string
+	// Wanted is numberOfReplicas. 0 means one for each of the Nodes.
+	Wanted int
+	// PodNode, if set, is the only node on which its pod may run.
+	PodNode string
+	// CopyTime is how long it takes to build a replica on another node.
+	CopyTime time.Duration
 	// Detached means that no pod uses it, and NeverUsed that none ever has.
 	Detached, NeverUsed bool
 }
@@ -56,9 +65,17 @@ type longhornVolume struct {
 	Volume
 	// AttachedTo is the node of the pod that uses it, and of its engine.
 	AttachedTo string
-	Replicas   []*replica
-	data       *Data
+	// Pod is the last one that has used it.
+	Pod string
+	// Leaving is the node whose replica is being evicted.
+	Leaving string
+	data    *Data
 }
+
+func (v *longhornVolume) Replicas() []*replica { return v.data.replicas }
+
+// Unscheduled counts the replicas for which there is no node.
+func (v *longhornVolume) Unscheduled() int { return max(0, v.Wanted-len(v.data.replicas)) }
 
 // StartLonghorn runs an instance manager on each of the nodes, and returns when the volumes are healthy.
 func (c *Cluster) StartLonghorn(t testing.TB, nodes []string, volumes ...Volume) *Longhorn {
@@ -87,6 +104,7 @@ func (c *Cluster) StartLonghorn(t testing.TB, nodes []string, volumes ...Volume)
 
 func (c *Cluster) newLonghornVolume(volume Volume) *longhornVolume {
 	volume.Detached = volume.Detached || volume.NeverUsed
+	volume.Wanted = cmp.Or(volume.Wanted, len(volume.Nodes))
 	data := c.newData(volume.Nodes)
 
 	if volume.Detached && !volume.NeverUsed {
@@ -95,7 +113,12 @@ func (c *Cluster) newLonghornVolume(volume Volume) *longhornVolume {
 		}
 	}
 
-	return &longhornVolume{Volume: volume, Replicas: data.replicas, data: data}
+	return &longhornVolume{Volume: volume, data: data}
+}
+
+// AddVolume creates a volume, and does not wait for it.
+func (l *Longhorn) AddVolume(volume Volume) {
+	l.cluster.change(func() { l.state.Volumes = append(l.state.Volumes, l.cluster.newLonghornVolume(volume)) })
 }
 
 // Data returns the account of a volume.
@@ -122,7 +145,8 @@ func (l *Longhorn) step(_ context.Context, v view) {
 
 		// Nothing is written to a detached volume, so its replicas neither fail nor are rebuilt.
 		if client != nil {
-			volume.AttachedTo = client.Spec.NodeName
+			volume.AttachedTo, volume.Pod = client.Spec.NodeName, client.Name
+			l.evictReplica(v, volume)
 			volume.data.observe(v.now, func(node string) string {
 				return v.identifyProcess(v.findPod(LonghornNamespace, l.NameManager(node)))
 			})
@@ -137,6 +161,26 @@ func (l *Longhorn) step(_ context.Context, v view) {
 		if manager.State == "running" {
 			manager.HasBudget = v.isSchedulable(node) || manager.HasBudget && !l.canDeleteBudget(v, node)
 		}
+	}
+}
+
+// evictReplica follows shouldEvictReplica in node_controller.go, and EvictReplicas in volume_controller.go.
+func (l *Longhorn) evictReplica(v view, volume *longhornVolume) {
+	data := volume.data
+	i := slices.IndexFunc(data.replicas, func(r *replica) bool { return v.isUp(r.Node) && !v.isSchedulable(r.Node) })
+	if i < 0 || l.state.Policy != BlockForEviction {
+		volume.Leaving = ""
+		return
+	}
+	volume.Leaving = data.replicas[i].Node
+
+	nodes := slices.Sorted(maps.Keys(l.state.Managers))
+	free := slices.IndexFunc(nodes, func(node string) bool { return v.isSchedulable(node) && data.findReplica(node) == nil })
+	switch {
+	case data.countCurrent() > volume.Wanted:
+		data.replicas = slices.Delete(data.replicas, i, i+1)
+	case len(data.replicas) == volume.Wanted && free >= 0:
+		data.replicas = append(data.replicas, &replica{Node: nodes[free], recovery: volume.CopyTime})
 	}
 }
 
@@ -166,9 +210,10 @@ func (l *Longhorn) canDeleteBudget(v view, node string) bool {
 	for _, volume := range l.state.Volumes {
 		isAllowed := l.state.Policy == AlwaysAllow || l.state.Policy == AllowIfReplicaStopped && volume.AttachedTo == ""
 		hasData := volume.data.findReplica(node) != nil && !volume.NeverUsed
-		isLastCopy := hasData && !slices.ContainsFunc(volume.Replicas, isProtected)
+		isLastCopy := hasData && !slices.ContainsFunc(volume.Replicas(), isProtected)
+		mustMove := l.state.Policy == BlockForEviction && volume.data.findReplica(node) != nil
 
-		if volume.AttachedTo == node || isLastCopy && !isAllowed {
+		if volume.AttachedTo == node || mustMove || isLastCopy && !isAllowed {
 			return false
 		}
 	}
@@ -183,7 +228,7 @@ func (v *longhornVolume) Robustness() string {
 		return "unknown"
 	case current == 0:
 		return "faulted"
-	case current < len(v.Replicas):
+	case current < v.Wanted:
 		return "degraded"
 	default:
 		return "healthy"

@@ -50,3 +50,20 @@ func (e Evictions) Judge(ctx context.Context, pod *corev1.Pod) Eviction {
 
 	return eviction
 }
+
+// Migration is the work that an operator is doing before it lets a pod go, such as moving a VM or replicas.
+type Migration struct {
+	Text string
+	// Left counts what has yet to leave the node. It is 0 if no migration is running.
+	Left int
+}
+
+// FindMigration returns the zero Migration if the operator's objects cannot be read.
+func FindMigration(ctx context.Context, c Cluster, pod *corev1.Pod) Migration {
+	owner, o := findOwner(pod)
+	if o.findMigration == nil || owner.Kind != o.guarded {
+		return Migration{}
+	}
+
+	return o.findMigration(ctx, c, pod, owner.Name)
+}

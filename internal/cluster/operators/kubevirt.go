@@ -112,24 +112,18 @@ func readKubeVirtRules(ctx context.Context, c Cluster) (evictionRule, error) {
 	}, nil
 }
 
-// DescribeMigration returns "" unless the pod is that of a VM whose migration is running.
-func DescribeMigration(ctx context.Context, c Cluster, pod *corev1.Pod) string {
-	owner, o := findOwner(pod)
-	if o.group != kubeVirtGroup || owner.Kind != kindInstance {
-		return ""
-	}
-
+func findMachineMigration(ctx context.Context, c Cluster, pod *corev1.Pod, owner string) Migration {
 	// After an error, the drain only gets no more time.
 	instances, _ := list[machineInstance](ctx, c, Query{Group: kubeVirtGroup, Kind: kindInstance, Namespace: pod.Namespace})
 	for _, instance := range instances {
 		state := instance.Status.MigrationState
 		isRunning := state.TargetNode != "" && !state.Completed && !state.Failed
-		if instance.Metadata.Name == owner.Name && isRunning {
-			return "KubeVirt's VM " + instance.Metadata.String() + " is migrating to " + state.TargetNode
+		if instance.Metadata.Name == owner && isRunning {
+			return Migration{Text: "KubeVirt's VM " + instance.Metadata.String() + " is migrating to " + state.TargetNode, Left: 1}
 		}
 	}
 
-	return ""
+	return Migration{}
 }
 
 func (m machineInstance) describeFailedMigration() string {

@@ -1,12 +1,11 @@
 package operators
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 )
@@ -18,24 +17,50 @@ type (
 	longhornVolume struct {
 		Metadata metadata `json:"metadata"`
 		Spec     struct {
-			NumberOfReplicas int `json:"numberOfReplicas"`
+			NumberOfReplicas int      `json:"numberOfReplicas"`
+			NodeSelector     []string `json:"nodeSelector"`
+			DiskSelector     []string `json:"diskSelector"`
 		} `json:"spec"`
 		Status struct {
 			State            string `json:"state"`
 			Robustness       string `json:"robustness"`
 			KubernetesStatus struct {
-				Namespace string `json:"namespace"`
-				PVCName   string `json:"pvcName"`
+				Namespace       string             `json:"namespace"`
+				PVCName         string             `json:"pvcName"`
+				WorkloadsStatus []longhornWorkload `json:"workloadsStatus"`
 			} `json:"kubernetesStatus"`
 		} `json:"status"`
+
+		// Replicas are objects of their own, which readLonghornVolumes adds.
+		Replicas []longhornReplica `json:"-"`
+	}
+
+	longhornWorkload struct {
+		PodName string `json:"podName"`
 	}
 
 	longhornReplica struct {
 		Spec struct {
-			VolumeName string `json:"volumeName"`
-			NodeID     string `json:"nodeID"`
-			HealthyAt  string `json:"healthyAt"`
-			FailedAt   string `json:"failedAt"`
+			VolumeName        string `json:"volumeName"`
+			NodeID            string `json:"nodeID"`
+			HealthyAt         string `json:"healthyAt"`
+			FailedAt          string `json:"failedAt"`
+			EvictionRequested bool   `json:"evictionRequested"`
+		} `json:"spec"`
+		Status struct {
+			CurrentState string `json:"currentState"`
+		} `json:"status"`
+	}
+
+	longhornNode struct {
+		Metadata metadata `json:"metadata"`
+		Spec     struct {
+			AllowScheduling bool     `json:"allowScheduling"`
+			Tags            []string `json:"tags"`
+			Disks           map[string]struct {
+				AllowScheduling bool     `json:"allowScheduling"`
+				Tags            []string `json:"tags"`
+			} `json:"disks"`
 		} `json:"spec"`
 	}
 
@@ -54,6 +79,8 @@ func (v longhornVolume) String() string {
 	return name
 }
 
+func (r longhornReplica) isHealthy() bool { return r.Spec.HealthyAt != "" && r.Spec.FailedAt == "" }
+
 // readLonghornVolumes also returns the nodes of the healthy replicas, by the name of their volume.
 func readLonghornVolumes(ctx context.Context, c Cluster) ([]longhornVolume, map[string][]string, error) {
 	volumes, err := list[longhornVolume](ctx, c, Query{Group: longhornGroup, Kind: "Volume"})
@@ -62,14 +89,28 @@ func readLonghornVolumes(ctx context.Context, c Cluster) ([]longhornVolume, map[
 	}
 
 	replicas, err := list[longhornReplica](ctx, c, Query{Group: longhornGroup, Kind: "Replica"})
-	healthy := map[string][]string{}
+	all, healthy := map[string][]longhornReplica{}, map[string][]string{}
 	for _, r := range replicas {
-		if r.Spec.HealthyAt != "" && r.Spec.FailedAt == "" {
+		all[r.Spec.VolumeName] = append(all[r.Spec.VolumeName], r)
+		if r.isHealthy() {
 			healthy[r.Spec.VolumeName] = append(healthy[r.Spec.VolumeName], r.Spec.NodeID)
 		}
 	}
+	for i := range volumes {
+		volumes[i].Replicas = all[volumes[i].Metadata.Name]
+	}
 
 	return volumes, healthy, err
+}
+
+// readLonghornNodes returns none after an error. Each volume must then have all the replicas that it wants (I14).
+func readLonghornNodes(ctx context.Context, c Cluster) []longhornNode {
+	nodes, err := list[longhornNode](ctx, c, Query{Group: longhornGroup, Kind: "Node"})
+	if err != nil {
+		return nil
+	}
+
+	return nodes
 }
 
 func readLonghornFaults(ctx context.Context, c Cluster) ([]workloads.Fault, error) {
@@ -77,12 +118,13 @@ func readLonghornFaults(ctx context.Context, c Cluster) ([]workloads.Fault, erro
 	if err != nil {
 		return nil, err
 	}
+	nodes := readLonghornNodes(ctx, c)
 
 	var faults []workloads.Fault
 	for _, v := range volumes {
 		wanted := v.Spec.NumberOfReplicas
 		missing := v.countMissing(len(healthy[v.Metadata.Name]))
-		if missing <= 0 {
+		if missing <= 0 || v.lacksOnlyNodes(nodes) {
 			continue
 		}
 
@@ -112,49 +154,58 @@ func (v longhornVolume) countMissing(healthy int) int {
 	return missing
 }
 
-// readLonghornRules follows canDeleteInstanceManagerPDB in longhorn-manager, controller/instance_manager_controller.go.
-func readLonghornRules(ctx context.Context, c Cluster) (evictionRule, error) {
-	const keepsLastReplica = "block-if-contains-last-replica"
-	settings, err := list[longhornSetting](ctx, c, Query{Group: longhornGroup, Kind: "Setting"})
-	if err != nil {
-		return nil, err
+// lacksOnlyNodes is true for a volume that wants more replicas than it has storage nodes, and has a healthy one on each.
+// It is degraded for good, and as redundant as it can be. Longhorn's defaults create such volumes on two workers.
+func (v longhornVolume) lacksOnlyNodes(nodes []longhornNode) bool {
+	isAttached := v.Status.State == "attached"
+	if v.Status.Robustness == "faulted" || isAttached && v.Status.Robustness == "unknown" {
+		return false
 	}
 
-	policy := keepsLastReplica
-	if i := slices.IndexFunc(settings, func(s longhornSetting) bool { return s.Metadata.Name == "node-drain-policy" }); i >= 0 {
-		policy = cmp.Or(settings[i].Value, policy)
-	}
-	if policy != keepsLastReplica {
-		return func(*corev1.Pod, string) Eviction { return Eviction{} }, nil
-	}
-
-	volumes, healthy, err := readLonghornVolumes(ctx, c)
-	if err != nil {
-		return nil, err
+	storing := v.findStorageNodes(nodes)
+	lacksReplica := func(node string) bool {
+		return !slices.ContainsFunc(v.Replicas, func(r longhornReplica) bool {
+			return r.Spec.NodeID == node && r.isHealthy() && (r.Status.CurrentState == "running" || !isAttached)
+		})
 	}
 
-	alone := map[string][]longhornVolume{}
-	for _, v := range volumes {
-		getsNoMore := v.Spec.NumberOfReplicas == 1 || v.Status.State == "detached"
-		if nodes := healthy[v.Metadata.Name]; getsNoMore && len(nodes) == 1 {
-			alone[nodes[0]] = append(alone[nodes[0]], v)
+	return len(storing) > 0 && len(storing) < v.Spec.NumberOfReplicas && !slices.ContainsFunc(storing, lacksReplica)
+}
+
+// findStorageNodes returns the nodes that have a replica of the volume or may get one, or none if the nodes are unknown.
+// Only their settings count, because a node that is down, cordoned or full has not stopped being one.
+func (v longhornVolume) findStorageNodes(nodes []longhornNode) []string {
+	if len(nodes) == 0 {
+		return nil
+	}
+
+	var names []string
+	for _, node := range nodes {
+		if node.accepts(v) {
+			names = append(names, node.Metadata.Name)
+		}
+	}
+	for _, r := range v.Replicas {
+		if r.Spec.NodeID != "" {
+			names = append(names, r.Spec.NodeID)
+		}
+	}
+	slices.Sort(names)
+
+	return slices.Compact(names)
+}
+
+// accepts follows longhorn-manager, scheduler/replica_scheduler.go.
+func (n longhornNode) accepts(v longhornVolume) bool {
+	if !n.Spec.AllowScheduling || !sets.New(n.Spec.Tags...).HasAll(v.Spec.NodeSelector...) {
+		return false
+	}
+
+	for _, disk := range n.Spec.Disks {
+		if disk.AllowScheduling && sets.New(disk.Tags...).HasAll(v.Spec.DiskSelector...) {
+			return true
 		}
 	}
 
-	return func(pod *corev1.Pod, _ string) Eviction {
-		return Eviction{Never: describeLastReplicas(alone[pod.Spec.NodeName])}
-	}, nil
-}
-
-func describeLastReplicas(volumes []longhornVolume) string {
-	if len(volumes) == 0 {
-		return ""
-	}
-
-	cause := volumes[0].String() + " has its only healthy replica on the node"
-	if others := len(volumes) - 1; others > 0 {
-		cause += fmt.Sprintf(", like %d more", others)
-	}
-
-	return cause + ": give it a second one, which is only built while it is attached; for a reboot, Longhorn's setting node-drain-policy: allow-if-replica-is-stopped is enough"
+	return false
 }

@@ -24,6 +24,8 @@ type Cluster interface {
 	List(ctx context.Context, q Query, visit func(*unstructured.Unstructured) error) error
 	// GetFromService requests a path through the API server's proxy. The service has the form name:port.
 	GetFromService(ctx context.Context, namespace, service, path string) ([]byte, error)
+	// CanMove reports whether the scheduler would let a pod run on another node than its own.
+	CanMove(ctx context.Context, pod *corev1.Pod) (bool, error)
 }
 
 // Query selects objects in the preferred version of their kind. An empty namespace or selector selects all.
@@ -38,6 +40,8 @@ type operator struct {
 
 	// drivers are the ends of the names of its CSI drivers.
 	drivers []string
+	// installation, if set, is the kind without an object of which it runs no driver.
+	installation string
 	// readFaults returns what its data lacks.
 	readFaults func(context.Context, Cluster) ([]workloads.Fault, error)
 
@@ -49,6 +53,8 @@ type operator struct {
 	// guarded is the kind whose pods it protects from an eviction until they may go. readRules says when that is.
 	guarded   string
 	readRules func(context.Context, Cluster) (evictionRule, error)
+	// findMigration looks for what it is moving off the node of such a pod, whose owner has the given name.
+	findMigration func(ctx context.Context, c Cluster, pod *corev1.Pod, owner string) Migration
 }
 
 // evictionRule judges a pod of the guarded kind, whose owner has the given name.
@@ -57,7 +63,7 @@ type evictionRule func(pod *corev1.Pod, owner string) Eviction
 var table = []operator{
 	{
 		name: "Rook", group: rookGroup, drivers: []string{"rbd.csi.ceph.com", "cephfs.csi.ceph.com", "nfs.csi.ceph.com"},
-		readFaults: readCephFaults,
+		installation: "CephCluster", readFaults: readCephFaults,
 		spare: []string{
 			"rook-ceph-osd", "rook-ceph-mon", "rook-ceph-mgr", "rook-ceph-mds", "rook-ceph-crashcollector", "rook-ceph-exporter",
 			"rook-ceph-operator", "rook-ceph-tools",
@@ -67,12 +73,12 @@ var table = []operator{
 		name: "Longhorn", group: longhornGroup, drivers: []string{"driver.longhorn.io"},
 		readFaults: readLonghornFaults,
 		lasting:    []string{"InstanceManager"},
-		guarded:    "InstanceManager", readRules: readLonghornRules,
+		guarded:    "InstanceManager", readRules: readLonghornRules, findMigration: findReplicaMigration,
 	},
 	{
 		name: "Piraeus", group: piraeusGroup, drivers: []string{"linstor.csi.linbit.com"},
-		readFaults: readLinstorFaults,
-		spare:      []string{"linstor-satellite"},
+		installation: "LinstorCluster", readFaults: readLinstorFaults,
+		spare: []string{"linstor-satellite"},
 	},
 	{
 		name: "CloudNativePG", group: postgresGroup,
@@ -82,7 +88,7 @@ var table = []operator{
 	{
 		name: "KubeVirt", group: kubeVirtGroup,
 		lasting: []string{kindInstance},
-		guarded: kindInstance, readRules: readKubeVirtRules,
+		guarded: kindInstance, readRules: readKubeVirtRules, findMigration: findMachineMigration,
 	},
 	{name: "Kubernetes", group: "batch", ending: []string{"Job"}},
 	{name: "Argo Workflows", group: "argoproj.io", ending: []string{"Workflow"}},

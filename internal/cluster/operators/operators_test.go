@@ -62,6 +62,11 @@ func (c cluster) GetFromService(context.Context, string, string, string) ([]byte
 	return []byte(c.answer), nil
 }
 
+// CanMove takes any selector for one that only the pod's own node matches.
+func (c cluster) CanMove(_ context.Context, pod *corev1.Pod) (bool, error) {
+	return len(pod.Spec.NodeSelector) == 0, nil
+}
+
 func with(objects ...string) cluster { return cluster{objects: objects} }
 
 func ago(d time.Duration) string { return time.Now().Add(-d).UTC().Format(time.RFC3339) }
@@ -101,7 +106,6 @@ func TestStorageHasAFaultOnlyWhileDataIsAtRisk(t *testing.T) {
 	const (
 		degraded = `PG_DEGRADED: {message: "Degraded data redundancy: 1200/3600 objects degraded (33.333%), 65 pgs degraded, 81 pgs undersized"}`
 		database = `apiVersion: postgresql.cnpg.io/v1, kind: Cluster, metadata: {name: pg}, spec: {instances: 3}, status: `
-		budget   = `apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: rook-ceph-osd`
 	)
 
 	for name, tt := range map[string]struct {
@@ -116,8 +120,6 @@ func TestStorageHasAFaultOnlyWhileDataIsAtRisk(t *testing.T) {
 		"Ceph's status is newer than an OSD": {with(ceph(""), osd(ago(time.Hour))), nil},
 		"Ceph's status is older than an OSD": {with(ceph(""), osd(ago(0))), []int{1}},
 		"Rook has stopped asking Ceph":       {with(cephAt(ago(72*time.Hour), "")), []int{1}},
-		"Rook has its usual budget":          {with(ceph(""), budget+"}"), nil},
-		"Rook guards the other hosts":        {with(ceph(""), budget+"-host-w-2}"), []int{1}},
 
 		"a volume is healthy":                   {with(volume("2", "attached", "healthy"), healthyReplica, healthyReplica), nil},
 		"a volume is detached":                  {with(volume("2", "detached", "unknown"), healthyReplica, failedReplica), nil},
@@ -189,6 +191,27 @@ func TestAUsersCheckReplacesOursForItsOperator(t *testing.T) {
 		got := slices.Concat(operators.ReadStorage(t.Context(), c, own).Awaited, drivers)
 		if diff := cmp.Diff(tt.want, got, cmpopts.EquateEmpty()); diff != "" || err != nil {
 			t.Errorf("%s: %v, awaited and unchecked (-want +got):\n%s", tt.check.Name, err, diff)
+		}
+	}
+}
+
+func TestOnlyAnOperatorThatWasFoundCoversItsDriver(t *testing.T) {
+	t.Parallel()
+	const node = `apiVersion: storage.k8s.io/v1, kind: CSINode, metadata: {name: w-1}, spec: {drivers: [{name: linstor.csi.linbit.com}]}`
+
+	for name, tt := range map[string]struct {
+		cluster   cluster
+		own       maintenance.Checks
+		unchecked int
+	}{
+		"Piraeus runs":           {with(node, linstor), nil, 0},
+		"only the driver runs":   {with(node), nil, 1},
+		"only its CRDs are left": {with(node, "apiVersion: piraeus.io/v1, kind: LinstorSatellite"), nil, 1},
+		"the user checks it":     {with(node), maintenance.Checks{{Name: "piraeus"}}, 0},
+	} {
+		drivers, err := operators.FindUncheckedDrivers(t.Context(), tt.cluster, tt.own, []string{"w-1"})
+		if len(drivers) != tt.unchecked || err != nil {
+			t.Errorf("%s: %v, %v", name, drivers, err)
 		}
 	}
 }
@@ -291,7 +314,7 @@ func TestAMigrationIsEitherRunningOrASetbackUntilItHasSucceeded(t *testing.T) {
 		"{targetNode: w-2, completed: true, failed: true, failureReason: aborted}": {failed: true},
 	} {
 		c := with(vm + state + "}")
-		running := operators.DescribeMigration(t.Context(), c, launcher)
+		running := operators.FindMigration(t.Context(), c, launcher).Text
 		setback := operators.NewEvictions(c).Judge(t.Context(), launcher).Setback
 
 		if strings.Contains(running, "w-2") != want.runs || strings.Contains(setback, "aborted") != want.failed {

@@ -78,7 +78,7 @@ func (o operator) isReplacedBy(own maintenance.Checks) bool {
 // statelessDrivers keep no copies of data on the nodes.
 var statelessDrivers = []string{"nfs.csi.k8s.io", "smb.csi.k8s.io", "secrets-store.csi.k8s.io", "csi.cert-manager.io", "csi.spiffe.io"}
 
-// FindUncheckedDrivers returns the CSI drivers on some nodes that belong to no known operator, and that no check is named after.
+// FindUncheckedDrivers returns the CSI drivers on some nodes that belong to no operator of the cluster, and that no check is named after.
 func FindUncheckedDrivers(ctx context.Context, c Cluster, own maintenance.Checks, nodes []string) ([]string, error) {
 	registered, err := list[storagev1.CSINode](ctx, c, Query{Group: storagev1.GroupName, Kind: "CSINode"})
 	if err != nil {
@@ -96,12 +96,32 @@ func FindUncheckedDrivers(ctx context.Context, c Cluster, own maintenance.Checks
 	}
 	slices.Sort(drivers)
 
-	return slices.DeleteFunc(slices.Compact(drivers), func(driver string) bool { return isCovered(driver, own) }), nil
+	groups, err := c.ListGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	checked := slices.DeleteFunc(slices.Clone(table), func(o operator) bool {
+		return !o.isReplacedBy(own) && !o.isInstalled(ctx, c, groups)
+	})
+
+	return slices.DeleteFunc(slices.Compact(drivers), func(driver string) bool { return isCovered(driver, checked, own) }), nil
 }
 
-func isCovered(driver string, own maintenance.Checks) bool {
+// isInstalled is true after an error, which ReadStorage reports. A driver also runs without its operator, and CRDs outlast it.
+func (o operator) isInstalled(ctx context.Context, c Cluster, groups []string) bool {
+	if isKnown := slices.Contains(groups, o.group); !isKnown || o.installation == "" {
+		return isKnown
+	}
+
+	found, err := list[struct{}](ctx, c, Query{Group: o.group, Kind: o.installation})
+
+	return len(found) > 0 || err != nil
+}
+
+func isCovered(driver string, checked []operator, own maintenance.Checks) bool {
 	endsName := func(suffix string) bool { return strings.HasSuffix(driver, suffix) }
-	hasOperator := slices.ContainsFunc(table, func(o operator) bool { return slices.ContainsFunc(o.drivers, endsName) })
+	hasOperator := slices.ContainsFunc(checked, func(o operator) bool { return slices.ContainsFunc(o.drivers, endsName) })
 	hasCheck := slices.ContainsFunc(own, func(c maintenance.Check) bool { return strings.Contains(driver, c.Name) })
 
 	return hasOperator || hasCheck || slices.Contains(statelessDrivers, driver)

@@ -6,6 +6,10 @@ kind: Deployment
 metadata: {name: {{.Name}}}
 spec:
   selector: {matchLabels: {app: {{.Name}}}}
-  template: {metadata: {labels: {app: {{.Name}}}}, spec: { {{- template "probed"}}}}
+  template:
+    metadata: {labels: {app: {{.Name}}}}
+    spec:
+      {{template "probed"}}
+      {{with .PodNode}}nodeSelector: {kubernetes.io/hostname: {{.}}}{{end}}
 {{- end}}
 {{- end}}

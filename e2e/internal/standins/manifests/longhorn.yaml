@@ -7,9 +7,20 @@
 {{crd "longhorn.io" "v1beta2" "InstanceManager" "Namespaced"}}
 {{crd "longhorn.io" "v1beta2" "Volume" "Namespaced"}}
 {{crd "longhorn.io" "v1beta2" "Replica" "Namespaced"}}
+{{crd "longhorn.io" "v1beta2" "Node" "Namespaced"}}
 ---
 {apiVersion: longhorn.io/v1beta2, kind: Setting, metadata: {name: node-drain-policy}, value: {{.Policy}}, status: {applied: true}}
 {{- range $node, $_ := .Managers}}
+---
+# CreateDefaultNode in datastore/longhorn.go
+apiVersion: longhorn.io/v1beta2
+kind: Node
+metadata: {name: {{$node}}}
+spec:
+  name: {{$node}}
+  allowScheduling: true
+  tags: []
+  disks: {default-disk: {path: /var/lib/longhorn/, diskType: filesystem, allowScheduling: true, tags: []}}
 ---
 apiVersion: longhorn.io/v1beta2
 kind: InstanceManager
@@ -40,26 +51,37 @@ spec: {minAvailable: 1, selector: {matchLabels: {{template "manager-labels" $nod
 apiVersion: longhorn.io/v1beta2
 kind: Volume
 metadata: {name: {{.Name}}, labels: {longhornvolume: {{.Name}}}}
-spec: {numberOfReplicas: {{len .Replicas}}, nodeID: "{{.AttachedTo}}", accessMode: rwo, dataEngine: v1, size: "1073741824"}
+spec: {numberOfReplicas: {{.Wanted}}, nodeID: "{{.AttachedTo}}", accessMode: rwo, dataEngine: v1, size: "1073741824"}
 status:
   state: {{if .AttachedTo}}attached{{else}}detached{{end}}
   robustness: {{.Robustness}}
   currentNodeID: "{{.AttachedTo}}"
-  kubernetesStatus: {namespace: longhorn-clients, pvcName: {{.Name}}, pvName: {{.Name}}, pvStatus: Bound}
-{{- range $i, $_ := .Replicas}}
+  kubernetesStatus:
+    {namespace: longhorn-clients, pvcName: {{.Name}}, pvName: {{.Name}}, pvStatus: Bound,
+     workloadsStatus: [{{with .Pod}}{podName: {{.}}, podStatus: Running, workloadType: ReplicaSet}{{end}}]}
+{{- range $i := .Unscheduled}}
+---
+apiVersion: longhorn.io/v1beta2
+kind: Replica
+metadata: {name: {{$volume.Name}}-r-{{$i}}, labels: {longhornvolume: {{$volume.Name}}}}
+spec: {volumeName: {{$volume.Name}}, nodeID: "", active: true, desireState: stopped, healthyAt: "", failedAt: ""}
+status: {currentState: stopped}
+{{- end}}
+{{- range .Replicas}}
 {{- $state := "stopped"}}{{if and $volume.AttachedTo (not .IsAway)}}{{$state = "running"}}{{end}}
 ---
 # A failed replica keeps healthyAt. A rebuild clears both times (k8s/pkg/apis/longhorn/v1beta2/replica.go).
 apiVersion: longhorn.io/v1beta2
 kind: Replica
 metadata:
-  name: {{$volume.Name}}-r-0000000{{$i}}
+  name: {{$volume.Name}}-r-{{.Node}}
   labels: {longhornvolume: {{$volume.Name}}, longhornnode: {{.Node}}}
   ownerReferences: [{apiVersion: longhorn.io/v1beta2, kind: Volume, name: {{$volume.Name}}, uid: OWNER_UID}]
 spec:
   volumeName: {{$volume.Name}}
   nodeID: {{.Node}}
   active: true
+  evictionRequested: {{eq .Node $volume.Leaving}}
   desireState: {{$state}}
   healthyAt: "{{if or .IsCurrent .IsAway}}{{.HealthyAt}}{{end}}"
   failedAt: "{{if .IsAway}}{{.FailedAt}}{{end}}"
