@@ -22,6 +22,9 @@ type RookOptions struct {
 	// Nodes have an OSD, a monitor and a copy of the data each.
 	Nodes            []string
 	ManagePodBudgets bool
+	// Forgotten are hosts whose blocking budget has stayed behind, because their OSDs were removed or ManagePodBudgets was
+	// switched off during a drain (handleInactiveDrains in disruption/clusterdisruption/osd.go, and reconcile.go).
+	Forgotten []string
 	// Warnings last, and are given by the names of Ceph's health checks.
 	Warnings map[string]string
 	// ChecksLate is the worst timing of Rook's interval: it sees nothing of an outage until most of the recovery is over.

@@ -4,18 +4,24 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 const (
 	rookGroup = "ceph.rook.io"
+	// usualOSDBudget lets one OSD go. The names of the blocking budgets begin with it.
+	usualOSDBudget = "rook-ceph-osd"
 	// oldestStatus leaves room for a slower interval than Rook's minute, and for a wrong clock.
 	oldestStatus = time.Hour
 )
@@ -27,6 +33,9 @@ type cephCluster struct {
 		External struct {
 			Enable bool `json:"enable"`
 		} `json:"external"`
+		DisruptionManagement struct {
+			ManagePodBudgets bool `json:"managePodBudgets"`
+		} `json:"disruptionManagement"`
 		HealthCheck struct {
 			DaemonHealth struct {
 				Status struct {
@@ -84,18 +93,19 @@ func readCephFaults(ctx context.Context, c Cluster) ([]workloads.Fault, error) {
 			return nil, uncheckedError("the CephCluster " + ceph.Metadata.String() + " has its status check disabled")
 		}
 
-		stale, err := ceph.findStaleStatus(ctx, c)
+		query := Query{Kind: "Pod", Namespace: ceph.Metadata.Namespace, Selector: "app in (rook-ceph-osd,rook-ceph-mon)"}
+		daemons, err := list[corev1.Pod](ctx, c, query)
 		if err != nil {
 			return nil, err
 		}
-		blocked, err := ceph.findBlockingBudgets(ctx, c)
+		blocked, err := ceph.findBlockingBudgets(ctx, c, daemons)
 		if err != nil {
 			return nil, err
 		}
 
 		hasData = true
 		faults = append(faults, ceph.findRisks()...)
-		faults = append(faults, stale...)
+		faults = append(faults, ceph.findStaleStatus(daemons)...)
 		faults = append(faults, blocked...)
 	}
 	if !hasData {
@@ -144,13 +154,7 @@ func findLargest(number *regexp.Regexp, text string) int {
 }
 
 // findStaleStatus distrusts a status that is older than a daemon. Rook asks Ceph once a minute, and a reboot can be shorter.
-func (ceph cephCluster) findStaleStatus(ctx context.Context, c Cluster) ([]workloads.Fault, error) {
-	daemons := Query{Kind: "Pod", Namespace: ceph.Metadata.Namespace, Selector: "app in (rook-ceph-osd,rook-ceph-mon)"}
-	pods, err := list[corev1.Pod](ctx, c, daemons)
-	if err != nil {
-		return nil, err
-	}
-
+func (ceph cephCluster) findStaleStatus(pods []corev1.Pod) []workloads.Fault {
 	changed, err := time.Parse(time.RFC3339, ceph.Status.Ceph.LastChecked) // without one, every daemon is newer
 	var problem string
 	if err == nil && time.Since(changed) > oldestStatus {
@@ -164,13 +168,13 @@ func (ceph cephCluster) findStaleStatus(ctx context.Context, c Cluster) ([]workl
 		}
 	}
 	if problem == "" {
-		return nil, nil
+		return nil
 	}
 
 	// The key has the time, so that accepting one stale status does not accept that after the next reboot.
 	key := "stale since " + changed.UTC().Format(time.RFC3339)
 
-	return []workloads.Fault{ceph.describeFault(key, 1, problem)}, nil
+	return []workloads.Fault{ceph.describeFault(key, 1, problem)}
 }
 
 // readStart returns when a pod was created, or when its newest container has started.
@@ -187,16 +191,48 @@ func readStart(pod *corev1.Pod) time.Time {
 
 // findBlockingBudgets looks for those that Rook gives the other failure domains while one recovers (rook,
 // pkg/operator/ceph/disruption/clusterdisruption/osd.go). A drain would only take a monitor away, and then wait for them.
-func (ceph cephCluster) findBlockingBudgets(ctx context.Context, c Cluster) ([]workloads.Fault, error) {
+func (ceph cephCluster) findBlockingBudgets(ctx context.Context, c Cluster, daemons []corev1.Pod) ([]workloads.Fault, error) {
 	query := Query{Group: policyv1.GroupName, Kind: "PodDisruptionBudget", Namespace: ceph.Metadata.Namespace}
 	budgets, err := list[policyv1.PodDisruptionBudget](ctx, c, query)
-	for i := range budgets {
-		if name := budgets[i].Name; strings.HasPrefix(name, "rook-ceph-osd-") {
-			text := "keeps the PodDisruptionBudget " + name + " until all placement groups are clean"
+	if err != nil {
+		return nil, err
+	}
 
-			return []workloads.Fault{ceph.describeFault("budgets", 1, text)}, nil
+	var awaited, leftovers []string
+	for i := range budgets {
+		switch budget := &budgets[i]; {
+		case !strings.HasPrefix(budget.Name, usualOSDBudget+"-"), !selectsAny(budget, daemons):
+		case ceph.hasForgotten(budget, budgets):
+			leftovers = append(leftovers, budget.Name)
+		default:
+			awaited = append(awaited, budget.Name)
 		}
 	}
 
-	return nil, err
+	var faults []workloads.Fault
+	if len(awaited) > 0 {
+		text := "keeps the PodDisruptionBudget " + awaited[0] + " until all placement groups are clean"
+		faults = append(faults, ceph.describeFault("budgets", 1, text))
+	}
+	if len(leftovers) > 0 {
+		remedy := append([]string{"kubectl", "delete", "poddisruptionbudget", "--namespace", ceph.Metadata.Namespace}, leftovers...)
+		text := "has leftover budgets that Rook will not lift, and that let no OSD go: run " + wording.InlineCommand(remedy...)
+		faults = append(faults, ceph.describeFault("leftover budgets", 1, text))
+	}
+
+	return faults, nil
+}
+
+func selectsAny(budget *policyv1.PodDisruptionBudget, pods []corev1.Pod) bool {
+	selector, err := metav1.LabelSelectorAsSelector(budget.Spec.Selector)
+
+	return err == nil && slices.ContainsFunc(pods, func(pod corev1.Pod) bool { return selector.Matches(labels.Set(pod.Labels)) })
+}
+
+// hasForgotten reports whether Rook will never delete a blocking budget. It touches none while managePodBudgets is off.
+// Otherwise it deletes those of the present failure domains as soon as it has created the usual budget again.
+func (ceph cephCluster) hasForgotten(blocking *policyv1.PodDisruptionBudget, all []policyv1.PodDisruptionBudget) bool {
+	return !ceph.Spec.DisruptionManagement.ManagePodBudgets || slices.ContainsFunc(all, func(b policyv1.PodDisruptionBudget) bool {
+		return b.Name == usualOSDBudget && blocking.CreationTimestamp.Before(&b.CreationTimestamp)
+	})
 }

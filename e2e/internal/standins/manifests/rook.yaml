@@ -102,6 +102,13 @@ metadata: {name: rook-ceph-osd-host-{{.Node}}, {{template "of-ceph"}}}
 spec: {maxUnavailable: 0, selector: {matchLabels: {topology-location-host: {{.Node}}}}}
 {{- end}}
 {{- end}}
+{{- range .Forgotten}}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: rook-ceph-osd-host-{{.}}, {{template "of-ceph"}}}
+spec: {maxUnavailable: 0, selector: {matchLabels: {topology-location-host: {{.}}}}}
+{{- end}}
 {{- if .ManagePodBudgets}}
 ---
 # Rook gives this one no owner.
