@@ -190,6 +190,24 @@ func TestI27ADrainWaitsForWhatEndsByItself(t *testing.T) {
 		}
 	})
 
+	site.test("Longhorn moves a replica for longer than the timeout", func(t *testing.T, s operatorSite) {
+		volume := standins.Volume{Name: "pvc-large", Nodes: []string{"node-02", "node-03"}, PodNode: "node-03", CopyTime: shortTimeout * 3 / 2}
+		longhorn := s.StartLonghorn(t, threeWorkers(), volume)
+		longhorn.SetPolicy(t, standins.BlockForEviction)
+
+		s.rebootHastily("node-02").says(t, exitDone)
+		s.wantRebooted("node-02")
+		wantCopies(t, "Longhorn", longhorn.Data("pvc-large"), 2, 2)
+	})
+
+	site.test("but not for a replica that has nowhere to go", func(t *testing.T, s operatorSite) {
+		longhorn := s.StartLonghorn(t, threeWorkers(), standins.Volume{Name: "pvc-wide", Nodes: threeWorkers(), PodNode: "node-03"})
+		longhorn.SetPolicy(t, standins.BlockForEviction)
+
+		s.rebootHastily("node-02").failure().says(t, exitFailed, string(upgrade.VerdictDrain), "pvc-wide", "node-drain-policy")
+		s.wantRebooted()
+	})
+
 	site.test("the jobs of GitLab and GitHub finish", func(t *testing.T, s operatorSite) {
 		runners := s.StartRunners(t, 3*time.Second, threeWorkers()...)
 

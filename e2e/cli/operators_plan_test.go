@@ -50,7 +50,7 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 		longhorn := s.StartLonghorn(t, threeWorkers(),
 			standins.Volume{Name: "pvc-three", Nodes: threeWorkers()},
 			standins.Volume{Name: "pvc-stopped", Nodes: []string{"node-03"}, Detached: true},
-			standins.Volume{Name: "pvc-running", Nodes: []string{"node-04"}})
+			standins.Volume{Name: "pvc-running", Nodes: []string{"node-04"}, PodNode: "node-02"})
 		s.awaitBudgets()
 
 		plan := s.planReboot(workers)
@@ -60,9 +60,33 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		longhorn.SetPolicy(t, standins.AllowIfReplicaStopped)
 		s.planReboot("node-[02-03]").wantNone(upgrade.CodeBudget)
+		s.planReboot(workers).wantHeld("node-04")
 
 		longhorn.SetPolicy(t, standins.AlwaysAllow)
 		s.planReboot(workers).wantNone(upgrade.CodeBudget)
+	})
+
+	site.test("a replica stops only with a pod that cannot leave", func(t *testing.T, s operatorSite) {
+		longhorn := s.StartLonghorn(t, threeWorkers(),
+			standins.Volume{Name: "pvc-pinned", Nodes: []string{"node-03"}, PodNode: "node-03"},
+			standins.Volume{Name: "pvc-roaming", Nodes: []string{"node-04"}})
+		s.awaitBudgets()
+		s.planReboot("node-03").wantNamed(upgrade.CodeBudget, string(standins.AllowIfReplicaStopped))
+		s.planReboot("node-04").wantUnnamed(upgrade.CodeBudget, string(standins.AllowIfReplicaStopped))
+
+		longhorn.SetPolicy(t, standins.AllowIfReplicaStopped)
+		s.planReboot(workers).wantHeld("node-04")
+		s.reboot("node-03").says(t, exitDone)
+		s.wantRebooted("node-03")
+	})
+
+	site.test("Rook has left a budget behind", func(t *testing.T, s operatorSite) {
+		s.StartRook(t, standins.RookOptions{Nodes: threeWorkers(), Forgotten: []string{"node-03", "removed"}})
+
+		refused := s.provision("reboot", "--node", workers, "--dry-run")
+		refused.says(t, exitRefused, string(upgrade.CodeStorageDegraded))
+		s.runPrintedKubectl(refused, "delete")
+		s.planReboot(workers).wantNone(upgrade.CodeStorageDegraded)
 	})
 
 	site.test("a wipe takes the only copy of a volume", func(t *testing.T, s operatorSite) {

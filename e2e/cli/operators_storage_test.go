@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/internal/standins"
@@ -31,6 +32,31 @@ func TestI27ByDefaultTheNextNodeWaitsUntilTheDataIsRedundantAgain(t *testing.T) 
 		wantCopies(t, "Piraeus", piraeus.Data, 1, 2)
 		wantCopies(t, "Longhorn", longhorn, 2, 3)
 		wantCopies(t, "Rook", rook.Data, 2, 3)
+	})
+}
+
+func TestI27LonghornsDefaultsOnTwoWorkersStopNoRollout(t *testing.T) {
+	t.Parallel()
+	site := newOperatorSite(t, 2, standins.Options{})
+	workers := []string{"node-02", "node-03"}
+
+	site.test("with a volume that is created meanwhile", func(t *testing.T, s operatorSite) {
+		longhorn := s.StartLonghorn(t, workers, standins.Volume{Name: "pvc-old", Nodes: workers, Wanted: 3})
+		data := longhorn.Data("pvc-old")
+		data.SetRecovery("node-02", standins.Forever)
+		s.planReboot("node-[02-03]").wantNone(upgrade.CodeStorageDegraded)
+
+		var user sync.WaitGroup
+		defer user.Wait()
+		user.Go(func() {
+			s.eventually("the recovery", func() bool { return data.IsRecovering("node-02") })
+			longhorn.AddVolume(standins.Volume{Name: "pvc-new", Nodes: workers, Wanted: 3})
+			data.SetRecovery("node-02", longRecovery)
+		})
+
+		s.reboot("node-[02-03]").says(t, exitDone)
+		s.wantRebooted(workers...)
+		wantCopies(t, "Longhorn", data, 1, 2)
 	})
 }
 
