@@ -189,6 +189,9 @@ func (p Partition) discovered() *block.DiscoveredVolume {
 		DevPath: p.Device(), Type: block.DeviceTypePartition, Parent: path.Base(p.Disk), ParentDevPath: p.Disk, Size: p.Size,
 		Name: p.Filesystem, PartitionUUID: p.UUID, PartitionLabel: p.Label, PartitionIndex: uint(p.Number),
 	}
+	if p.Boots || p.Label == constants.EFIPartitionLabel {
+		r.TypedSpec().PartitionType = "c12a7328-f81f-11d2-ba4b-00a0c93ec93b" // UEFI specification, "Defined GPT Partition Entry"
+	}
 	if p.Number == 0 {
 		*r.TypedSpec() = block.DiscoveredVolumeSpec{DevPath: p.Disk, Type: block.DeviceTypeDisk, Size: p.Size, Name: p.Filesystem, UUID: p.UUID, Label: p.Label}
 	}

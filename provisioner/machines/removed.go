@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -50,6 +51,7 @@ func asRemoved(m store.Machine, e store.Event, wiped bool) store.Machine {
 	m.ConfiguredBy, m.Left, m.Removed = cmp.Or(m.ConfiguredBy, e.Run), nil, e.Time
 	if wiped {
 		m.ConfiguredBy, m.Address, m.Role, m.WasInstalled = "", "", "", true
+		m.Layout, m.Wiped = record.Layout{}, e.Time
 	}
 	return m
 }

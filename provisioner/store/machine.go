@@ -35,6 +35,10 @@ type Machine struct {
 	Installing *record.Installing `json:"installing,omitempty"`
 	// Boot is the last boot of its installation that a job has seen.
 	Boot record.LastBoot `json:"boot,omitzero"`
+	// Layout is empty if its installation's volumes have never been read.
+	Layout record.Layout `json:"layout,omitzero"`
+	// Wiped is when a job last wiped its system disk. Kubernetes may still list the replicas that it had before.
+	Wiped time.Time `json:"wiped,omitzero"`
 	// Address and Role are where its installation last answered, and as what. They may be empty.
 	Address string `json:"address,omitempty"`
 	Role    string `json:"role,omitempty"`
@@ -108,6 +112,30 @@ func (s *Store) SaveMachines(machines ...Machine) error {
 		}
 	}
 	return nil
+}
+
+// NoteLayout changes nothing else in the record of an installed machine, so a job may write that record at the same time.
+func (s *Store) NoteLayout(id string, layout record.Layout) error {
+	err := s.db.batch(func(tx writer) error {
+		var m Machine
+		if _, err := getJSON(tx, bucketMachines, []byte(id), &m); err != nil || m.ConfiguredBy == "" {
+			return err
+		}
+
+		m.Layout = layout
+
+		return putJSON(tx, bucketMachines, []byte(id), m)
+	})
+	if err != nil {
+		return fmt.Errorf("write the volumes of a machine to the state %s: %w", s.path, err)
+	}
+
+	return nil
+}
+
+// IsWritable is false if there is no state, or if it was opened to be read only.
+func (s *Store) IsWritable() bool {
+	return s.db.batch(func(writer) error { return nil }) == nil
 }
 
 // migratedMachine returns the machine for a node's record from schema 3 as key and value. It

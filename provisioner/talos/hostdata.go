@@ -21,6 +21,20 @@ var (
 	}
 )
 
+// FindHostDirectory returns the directory that HostData would report for a path of a workload, or "".
+func FindHostDirectory(hostPath string) string {
+	for directory := path.Clean(hostPath); directory != path.Dir(directory); directory = path.Dir(directory) {
+		if slices.Contains(dataParents, directory) || slices.Contains(disposable, directory) {
+			return ""
+		}
+		if slices.Contains(dataParents, path.Dir(directory)) {
+			return directory
+		}
+	}
+
+	return ""
+}
+
 // HostData returns the directories in EPHEMERAL that have content, and that are neither a volume nor known to be disposable.
 // A parent that its disk cannot list counts as one, because it may have any content (I14).
 func (a Admin) HostData(ctx context.Context, host string) (found []string, err error) {

@@ -3,6 +3,7 @@ package talos
 import (
 	"cmp"
 	"context"
+	"path"
 	"slices"
 	"strings"
 
@@ -42,6 +43,25 @@ type Volume struct {
 	Size uint64
 	// LockedToState means that it is encrypted, and all its keys need the salt in STATE. It is lost with STATE.
 	LockedToState bool
+	// Boots means that it is a partition from which firmware starts another operating system.
+	Boots bool
+	// Mount is where a partition of machine.disks is mounted. MountPoint also knows the other volumes.
+	Mount string
+}
+
+// IsDirectory reports whether it is a directory of EPHEMERAL that workloads have filled, and not a volume of the machine config.
+func (v Volume) IsDirectory() bool { return strings.HasPrefix(v.Name, "/var") }
+
+// MountPoint returns the path at which workloads find a user volume, or "".
+func (v Volume) MountPoint() string {
+	switch {
+	case v.Kind != UserVolume:
+		return ""
+	case v.IsDirectory():
+		return v.Name
+	}
+
+	return cmp.Or(v.Mount, path.Join(constants.UserVolumeMountPoint, v.Name))
 }
 
 var (
@@ -54,6 +74,8 @@ var (
 	systemFormats = []string{"", "talosmeta", "xfs", "ext4", "luks"}
 	// bootLabels are also used by other systems, so they are Talos' only on a disk with META.
 	bootLabels = []string{constants.EFIPartitionLabel, constants.BIOSGrubPartitionLabel, constants.BootPartitionLabel}
+	// bootTypes are the GPT types of an EFI system partition and of a BIOS boot partition.
+	bootTypes = []string{"c12a7328-f81f-11d2-ba4b-00a0c93ec93b", "21686148-6449-6e6f-744e-656564454649"}
 )
 
 // Volumes returns everything on the disks of a configured node, sorted by disk and device. A user's
@@ -93,6 +115,9 @@ func readVolumes(ctx context.Context, c *session, host string) ([]Volume, error)
 			v.Name = strings.TrimPrefix(v.Name, constants.ExistingVolumePrefix)
 		}
 		v.ID = r.Metadata().ID()
+		if v.Kind == UserVolume && path.IsAbs(spec.MountSpec.TargetPath) {
+			v.Mount = spec.MountSpec.TargetPath
+		}
 		v.LockedToState = v.Kind == UserVolume && lockedToState(ctx, c, r)
 		byDevice[v.Device] = v
 	}
@@ -138,8 +163,8 @@ func directories(used []*block.VolumeStatus, byDevice map[string]Volume) (volume
 }
 
 // isMedium recognises devices whose content is not stored in the machine.
-func isMedium(path string) bool {
-	return strings.HasPrefix(path, "/dev/sr") || strings.HasPrefix(path, "/dev/loop")
+func isMedium(device string) bool {
+	return strings.HasPrefix(device, "/dev/sr") || strings.HasPrefix(device, "/dev/loop")
 }
 
 // discovered returns the volumes by their devices, as far as the disks themselves tell.
@@ -165,6 +190,7 @@ func discovered(found []*block.DiscoveredVolume) map[string]Volume {
 		case v.Kind == SystemVolume && spec.Name != "swap" && !slices.Contains(systemFormats, spec.Name):
 			v.Kind = ForeignVolume
 		}
+		v.Boots = v.Kind == ForeignVolume && slices.Contains(bootTypes, strings.ToLower(spec.PartitionType))
 		v.Name = cmp.Or(v.Name, spec.Label, spec.Name, r.Metadata().ID())
 		volumes[v.Device] = v
 	}
