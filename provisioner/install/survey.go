@@ -17,11 +17,14 @@ func (env *environment) bmcs() power.BMCs {
 	return power.BMCs{Fleet: env.fleet, Dial: func(ctx context.Context, n inventory.Node) (power.Client, error) { return env.opts.Dial(ctx, n) }}
 }
 
+// inspectRetries spares a healthy node the hold, when this host is too busy for a plan of hundreds of nodes.
+const inspectRetries = 2
+
 // observer returns the observer for one plan or run.
 func (env *environment) observer(known *machines.Known) *observation.Observer {
 	return &observation.Observer{
 		Fleet: env.fleet, Known: known, State: env.opts.Store, Identify: env.bmcs().Identify, Probe: env.opts.Prober.Probe, Leases: env.opts.Leases,
-		Nodes: env.listNodes,
+		Nodes: env.listNodes, Retries: inspectRetries,
 		Admin: func(n inventory.Node) observation.Admin {
 			admin, _ := env.access(n) // goalOf reports the error
 			if admin == nil {

@@ -2,7 +2,10 @@ package talos
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"syscall"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -17,6 +20,14 @@ var lost = map[codes.Code]bool{
 var kinds = map[codes.Code]error{
 	codes.PermissionDenied: ErrNotAuthorized,
 	codes.Unimplemented:    ErrNotSupported,
+}
+
+// Unanswered reports whether the inspection has timed out or lost its connection. That says nothing about the node, unlike a refusal.
+func (r Running) Unanswered() bool {
+	isCut := errors.Is(r.Err, io.EOF) || errors.Is(r.Err, syscall.ECONNRESET) || errors.Is(r.Err, syscall.ECONNREFUSED)
+	code := status.Code(r.Err)
+
+	return isTimeout(r.Err) || isCut || code == codes.DeadlineExceeded || code == codes.Unavailable
 }
 
 // callError explains a failed call. It contains the node's message, so a call that sends a machine config, or acts on

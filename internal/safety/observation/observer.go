@@ -45,6 +45,8 @@ type Observer struct {
 	Probe    func(ctx context.Context, host string) talos.Observation
 	// Admin returns nil if there is no talosconfig for the cluster of a node.
 	Admin func(inventory.Node) Admin
+	// Retries is how often a configured Talos is asked again after a timeout.
+	Retries int
 	// Config returns false if a node has no machine config, or if it cannot be made.
 	Config func(inventory.Node) (machineconfig.Config, bool)
 	// Leases returns the addresses that our DHCP gave to each MAC, the latest first. It may be nil.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/dialonce"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -44,13 +45,23 @@ func (o *Observer) ask(ctx context.Context, n inventory.Node, seen []sighting, h
 	_ = each(ctx, seen[before:], func(i int, s sighting) error { // Observe reports the end of ctx
 		if s.probe = o.Probe(ctx, s.host); s.probe.State == talos.Configured {
 			if admin := o.Admin(n); admin != nil {
-				s.running = admin.Inspect(ctx, s.host)
+				s.running = o.inspect(ctx, admin, s.host)
 			}
 		}
 		seen[before+i] = s
 		return nil
 	})
 	return seen
+}
+
+// inspect is for a host that has just answered a probe, so a timeout is more likely the load of this host or of the network.
+func (o *Observer) inspect(ctx context.Context, admin Admin, host string) talos.Running {
+	running := admin.Inspect(ctx, host)
+	for try := 0; try < o.Retries && running.Unanswered() && ctx.Err() == nil; try++ {
+		dialonce.Forget(ctx, host)
+		running = admin.Inspect(ctx, host)
+	}
+	return running
 }
 
 // search looks for a machine that is not at its ip. It asks where the machine was last, at its leases,

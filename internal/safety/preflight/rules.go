@@ -117,7 +117,17 @@ func anonymous(r request) (text, hint string) {
 }
 
 func runsConfig(r request) (text, hint string) {
+	if text, hint = unanswered(r); text != "" {
+		return text, hint
+	}
 	return when(r.RunsConfig(), "a configured Talos responds at %s", r.Host), reinstallHint
+}
+
+// unanswered stands in for the rules about an unproven machine. A timeout is no reason to wipe it, or to doubt the secrets (I14).
+func unanswered(r request) (text, hint string) {
+	return when(r.System == observation.Unproven && r.Running.Unanswered(),
+			"a call to the configured Talos at %s timed out or lost its connection: %v", r.Host, r.Running.Err),
+		"try again; if it happens again, check the load of this host and the network to the node"
 }
 
 // runsWithoutBMC leaves a running machine to its Talos API. A person would restart it long after etcd and
@@ -183,11 +193,11 @@ func anotherInstallation(r request) (text, hint string) {
 	}
 	if r.RunsConfig() && r.consent.Installation == "" && r.Running.SystemVolume != "" {
 		return "it runs a configured Talos at " + r.Host + " now, which was not seen when its wipe was confirmed",
-			"if it works again, it needs no wipe; otherwise run the command again"
+			"if it works again, it needs no wipe; " + advice.Health.Of(r.Node.Cluster).Inline() + " shows how to keep it, and how to wipe it anyway"
 	}
 
 	return when(r.RunsConfig() && r.Running.SystemVolume != r.consent.Installation, "the installation that runs at %s is not the one that was to be wiped", r.Host),
-		"check what it runs; to wipe this installation too, run the command again"
+		"check what it runs; to wipe this installation too, give the job up, and run the command again"
 }
 
 // stillAnswers finds a BMC at the wrong address when nothing else could. The machine that asks for its
@@ -226,6 +236,9 @@ func deadButAnswers(r request) (text, hint string) {
 }
 
 func unproven(r request) (text, hint string) {
+	if text, hint = unanswered(r); text != "" {
+		return text, hint
+	}
 	if r.Running.Reached {
 		return when(r.System == observation.Unproven, "the machine at %s cannot be distinguished from others", r.Host),
 			cmp.Or(observation.NodeIDHint(r.Node, r.Running.Facts), "give the node its uuid or mac in the inventory")

@@ -5,6 +5,7 @@ package dialonce
 import (
 	"context"
 	"errors"
+	"net"
 	"sync"
 	"time"
 )
@@ -21,6 +22,19 @@ func Remember(ctx context.Context) context.Context {
 		return ctx
 	}
 	return context.WithValue(ctx, contextKey{}, new(sync.Map))
+}
+
+// Forget lets Dial try a host again, which has shown that it is not silent.
+func Forget(ctx context.Context, host string) {
+	failures, remembers := ctx.Value(contextKey{}).(*sync.Map)
+	if !remembers {
+		return
+	}
+	for address := range failures.Range {
+		if failed, _, _ := net.SplitHostPort(address.(string)); failed == host {
+			failures.Delete(address)
+		}
+	}
 }
 
 // Dial calls dial, unless that has already waited in vain for the address. It then returns the same error.
