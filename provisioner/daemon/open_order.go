@@ -45,6 +45,8 @@ func (o *installOp) describeOrder() (entry record.OpenJob, ordered bool, err err
 			return entry, false, err
 		}
 
+		order := planned.Order()
+		target.Installation, target.Unseen = order.Installation, order.Unseen
 		target.Emptied = isSpared
 		entry.Targets = append(entry.Targets, target)
 	}

@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/talos-provision/provision/bmc"
@@ -10,9 +11,10 @@ import (
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/store"
 )
 
-// This file lets a request wipe a machine once, however often it is repeated (I29).
+// This file lets a request wipe a machine once, and only as its order has seen it, however often it is repeated (I15, I29).
 
 // spareReinstalled takes the nodes that have a new installation out of the wipes of a request that repeats an open job.
 // It returns that job for each of them.
@@ -96,6 +98,54 @@ func (oj *openJobs) findRepeatedJobs(g source.Generation, request install.Reques
 	}
 
 	return repeated, nil
+}
+
+// findOrders returns what the open installations have seen of the machines that a request names, and that they have yet to wipe.
+func (oj *openJobs) findOrders(g source.Generation, request install.Request) (map[string]*install.Order, error) {
+	orders := map[string]*install.Order{}
+	if len(request.Reinstall) == 0 {
+		return orders, nil
+	}
+
+	c, err := oj.readRecord(request.Cluster)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, entry := range c.Open {
+		left, _ := inventory.ParseHostlist(entry.Nodes) // it was made by FoldNames
+
+		for _, target := range entry.Targets {
+			name, isListed := findTarget(g, request.Cluster, target)
+			id := request.Cluster + "/" + name
+
+			isDue := entry.Kind == record.KindInstall && slices.Contains(left, target.Node) && !target.Emptied && !target.Reinstalled
+			if !isDue || !isListed || !request.Reinstall[id] {
+				continue
+			}
+
+			if orders[id], err = oj.readOrder(request.Cluster, name, entry.Run, target); err != nil {
+				return nil, err
+			}
+		}
+	}
+
+	return orders, nil
+}
+
+// readOrder returns nil for a machine that the job itself has installed wrongly, because only another wipe corrects that.
+func (oj *openJobs) readOrder(cluster, name, job string, target record.Target) (*install.Order, error) {
+	last, _, err := oj.opts.Store.Node(cluster, name)
+	if err != nil || install.Cause(last.Cause) == install.CauseInstalledDiffers {
+		return nil, err
+	}
+
+	var machine store.Machine
+	if err := json.Unmarshal(target.Machine, &machine); err != nil {
+		return nil, err
+	}
+
+	return &install.Order{Job: job, Machine: machine.Facts, Installation: target.Installation, Unseen: target.Unseen}, nil
 }
 
 // explainSpared says why a plan does not wipe a node that --reinstall names.

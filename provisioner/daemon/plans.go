@@ -52,6 +52,9 @@ func (in *installer) planInstall(ctx context.Context, r web.RunRequest) (plan in
 	if err != nil {
 		return plan, g, err
 	}
+	if request.Orders, err = in.open.findOrders(g, request); err != nil {
+		return plan, g, err
+	}
 	request.Looking, request.Daemon, request.WithoutSecrets = &install.Looking{}, !in.own, in.onlyPlans
 	defer in.plans.trackPlanning(r.Cluster, request.Looking)()
 	plan, err = l.controller.Plan(ctx, request)

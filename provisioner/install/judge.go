@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,7 +20,7 @@ import (
 func (pl *planner) judge(ctx context.Context, n inventory.Node, m *observation.Machine, request Request, unfinished string) PlanNode {
 	p := PlanNode{
 		Cluster: n.Cluster, Node: n.Name, BMC: n.BMC.Address, node: n, defaultGoal: request.Until == "", Reinstall: request.Reinstall[n.ID()],
-		TalosVersion: n.TalosVersion, SchematicID: n.SchematicID, Arch: n.Arch, SecureBoot: n.SecureBoot,
+		TalosVersion: n.TalosVersion, SchematicID: n.SchematicID, Arch: n.Arch, SecureBoot: n.SecureBoot, order: request.Orders[n.ID()],
 	}
 	switch {
 	case !n.Install && p.Reinstall:
@@ -98,7 +99,7 @@ func (pl *planner) judgeMachine(ctx context.Context, p PlanNode, m *observation.
 		p.IdentifiedBy = pl.env.fleet.Match(p.node.Facts()).Key
 	}
 	if refusal := pl.checkSameMachine(p, m, unfinished); refusal != nil {
-		return p.refuse(refusal)
+		return p.refuse(cmp.Or(p.checkOrder(m, request), refusal))
 	}
 	switch {
 	case request.Continued && !p.Reinstall && awaitsWipe(m, unfinished):
@@ -112,7 +113,7 @@ func (pl *planner) judgeMachine(ctx context.Context, p PlanNode, m *observation.
 	case p.Reinstall && m.Record.FormerSystem == "":
 		f := held(CauseConfigured, "it was unreachable when run %s was told to wipe it, so it is unknown whether the installation at %s is that one or a newer one", unfinished, m.Host)
 		f.Hint = "check what it runs; to wipe this installation, pass it to --reinstall again"
-		return p.refuse(f)
+		return p.refuse(cmp.Or(p.checkOrder(m, request), f))
 	default:
 		p.Reinstall = false // the permission was for an installation that is gone (I15)
 		p = pl.judgeConfigured(p, m)
@@ -141,6 +142,9 @@ func (pl *planner) judgeSystem(ctx context.Context, p PlanNode, m *observation.M
 	case m.System == observation.Maintenance && (!wipes || m.TalosDisk() == ""): // only a wipe replaces an installed Talos
 		return pl.judgeMaintenance(p, m, request)
 	case wipes:
+		if refusal := p.checkOrder(m, request); refusal != nil {
+			return p.refuse(refusal)
+		}
 		return pl.judgeWipe(ctx, p, m, request)
 	case m.RunsConfig():
 		return pl.judgeConfigured(p, m)

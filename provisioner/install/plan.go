@@ -101,6 +101,8 @@ type PlanNode struct {
 	correction *correction
 	// comparesLater means that the run looks for one when the node responds.
 	comparesLater bool
+	// order is nil unless an open job has yet to wipe it.
+	order *Order
 	// beforeEtcd means that the installation to be wiped still waits for the first etcd of its cluster.
 	beforeEtcd bool
 	// talosFacts are what the Talos at host reported about its machine.

@@ -28,6 +28,8 @@ type Request struct {
 	// Reinstall has the nodes, as cluster/name, that may be installed although a configured Talos
 	// runs there (I2).
 	Reinstall map[string]bool
+	// Orders has those of them that an open job has yet to wipe.
+	Orders map[string]*Order
 	// AcceptDataLoss allows reinstalling control planes even if the cluster may lose its data
 	// (I13), and bootstrapping a cluster that has had an etcd (I22).
 	AcceptDataLoss bool

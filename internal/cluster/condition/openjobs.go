@@ -169,7 +169,15 @@ func (f Facts) haveComeBack(j record.OpenJob) bool {
 		}
 
 		wasRefused := install.Cause(failure.Cause) == install.CauseConfigured
-		isUntouched := failure.Attempts == 0 && (runs || !h.Checked.After(failure.Since))
+		mayRun := runs || !h.Checked.After(failure.Since)
+
+		if f.isUnseen(j, name) {
+			runsSinceOrder := runs && h.Checked.After(f.findJob(j.Run).Started)
+
+			return !runsSinceOrder && (!wasRefused || !mayRun)
+		}
+
+		isUntouched := failure.Attempts == 0 && mayRun
 
 		return !wasRefused || h.Status != lifecycle.Healthy && !isUntouched
 	}
@@ -177,9 +185,17 @@ func (f Facts) haveComeBack(j record.OpenJob) bool {
 	return (isForDead || isForWipe) && len(nodes) > 0 && !slices.ContainsFunc(nodes, isStillDue)
 }
 
-// offerWipeAnyway makes a step that keeps the nodes the next one.
+// isUnseen reports whether an order has found no installation on a node, and has not wiped it. It refuses any that runs there now.
+func (f Facts) isUnseen(j record.OpenJob, name string) bool {
+	target := first(j.Targets, func(t record.Target) bool { return t.Node == name })
+	isWrong := install.Cause(f.findFailure(name).Cause) == install.CauseInstalledDiffers
+
+	return target.Unseen && !target.Emptied && !isWrong
+}
+
+// offerWipeAnyway makes a step that keeps the nodes the next one. Only a new order wipes them, so the job must end first (I15).
 func (f Facts) offerWipeAnyway(j record.OpenJob, b web.Blocker) web.Blocker {
-	wipe := b.Step.Noting("").If("to wipe it anyway")
+	wipe := advice.RunLine(j.Command).If("to wipe it anyway, once the job is given up")
 	if j.Kind == record.KindRemoval {
 		wipe = advice.Remove.Of(f.Cluster, b.Nodes...).Run().If("to wipe and remove it anyway")
 	}

@@ -112,10 +112,17 @@ func TestAVersionThatTheOtherNodesRunIsNotBlamedForAFailedInstallation(t *testin
 func TestANodeThatHasComeBackBeforeItsWipeIsKept(t *testing.T) {
 	t.Parallel()
 
-	c := condition.Of(reinstalling(store.Node{Cause: string(install.CauseConfigured)}, healthyWorker, false))
+	refused := reinstalling(store.Node{Cause: string(install.CauseConfigured)}, healthyWorker, false)
+	interrupted := reinstalling(store.Node{}, healthyWorker, false)
+	interrupted.Record.Open[0].Targets[0].Unseen = true
 
-	if b := c.Blockers[0]; c.Next != resumeProd+" --abandon i1" || len(b.Instead) != 1 || b.Instead[0].String() != resumeProd {
-		t.Errorf("the first blocker is %+v", b)
+	for _, f := range []condition.Facts{refused, interrupted} {
+		f.Record.Open[0].Command = reinstallN1
+		c := condition.Of(f)
+
+		if b := c.Blockers[0]; c.Next != resumeProd+" --abandon i1" || len(b.Instead) != 1 || b.Instead[0].String() != reinstallN1 {
+			t.Errorf("the first blocker is %+v", b)
+		}
 	}
 }
 

@@ -38,6 +38,10 @@ type Target struct {
 	Node string `json:"node"`
 	// Machine is a store.Machine. It has no values for a node without a file.
 	Machine json.RawMessage `json:"machine,omitempty"`
+	// Installation identifies the one that a reinstallation has seen at its order, and Unseen means that none has answered. The job
+	// wipes no other one (I15). Both are empty if it was not asked or not identified, or an earlier release has stored the order.
+	Installation string `json:"installation,omitempty"`
+	Unseen       bool   `json:"unseen,omitempty"`
 	// Emptied means that the installation which it had at the order is gone.
 	Emptied bool `json:"emptied,omitempty"`
 	// Reinstalled means that this job or another one has brought it back since, so that it is not wiped again.
