@@ -34,6 +34,8 @@ type Client struct {
 	log      *slog.Logger
 	api      *gofish.APIClient // nil with IPMI
 	closed   atomic.Bool
+	// ownTasks has the paths of the tasks that this client has started, and has not seen end.
+	ownTasks sync.Map
 
 	mu     sync.Mutex
 	chosen *machine

@@ -57,6 +57,7 @@ type rootDocument struct {
 	SessionService link            `json:"SessionService"`
 	UpdateService  link            `json:"UpdateService"`
 	Tasks          link            `json:"Tasks"`
+	JobService     link            `json:"JobService"`
 	Features       json.RawMessage `json:"ProtocolFeaturesSupported"`
 	Links          object[struct {
 		Sessions link `json:"Sessions"`

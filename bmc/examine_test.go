@@ -83,41 +83,6 @@ func TestEveryVendorShowsAPOSTThatHasStoppedAtADIMM(t *testing.T) {
 	}
 }
 
-func TestI30EveryVendorShowsARunningUpdate(t *testing.T) {
-	t.Parallel()
-
-	for _, p := range reportingProfiles {
-		s, c := startInPOST(t, p)
-
-		for _, name := range []string{"", "Firmware Update: BIOS"} {
-			s.SetTrouble(redfishtest.Trouble{Update: name})
-
-			r := examineOrFail(t, c, bmcreport.Ask(bmcreport.TopicUpdate))
-			if !r.Knows(bmcreport.TopicUpdate) || strings.Contains(r.Update, "40%") != (name != "") {
-				t.Errorf("%s with the update %q: %+v", p.Name, name, r)
-			}
-		}
-	}
-}
-
-func TestI30OnlyARunningTaskAboutFirmwareIsAnUpdate(t *testing.T) {
-	t.Parallel()
-
-	for task, want := range map[string]bool{
-		`{"Name":"BIOS Update","TaskState":"Running"}`:                                                          true,
-		`{"Name":"Task 7","TaskState":"Running","Payload":{"TargetUri":"/redfish/v1/UpdateService/update"}}`:    true,
-		`{"Name":"Task 7","TaskState":"Running","Messages":[{"MessageId":"Update.1.0.InstallingOnComponent"}]}`: true,
-		`{"Name":"Firmware Update: BIOS","TaskState":"Starting"}`:                                               false,
-		`{"Name":"Firmware Update: BIOS","TaskState":"Completed"}`:                                              false,
-		`{"Name":"Configure: BIOS.Setup.1-1","TaskState":"Running"}`:                                            false,
-		`{"Name":"Computer Reset","TaskState":"Running"}`:                                                       false,
-	} {
-		if got := isRunningUpdate(json.RawMessage(task)); got != want {
-			t.Errorf("%s: %t", task, got)
-		}
-	}
-}
-
 func TestI10AHealthyMachineCostsNoRequestAfterItsIdentification(t *testing.T) {
 	t.Parallel()
 

@@ -1,98 +1,83 @@
 package bmc
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/stmcginnis/gofish/schemas"
 )
 
-// mostTasks limits the tasks that are read one by one. A running one is among the newest.
-const mostTasks = 12
-
-// Task lists also have resets, event deliveries and BIOS configuration jobs. An update is known by one of these.
+// Vendors name their updates as they like, so these tables say what is harmless, and all else holds the power (I14, I30).
 var (
-	updateName    = regexp.MustCompile(`(?i)firmware|\bupdate\b|\bflash`)
-	updateMessage = regexp.MustCompile(`^Update\.|FirmwareUpdate`)
+	// idleStates are those of a task or a job that has ended, or that waits, such as for a reboot.
+	idleStates = []string{
+		// DSP2046, TaskState and JobState. An iDRAC shows a scheduled job as a task that is starting.
+		"new", "starting", "pending", "suspended", "interrupted", "userintervention",
+		"completed", "exception", "killed", "cancelled", "invalid",
+		// The JobState of a DellJob.
+		"scheduled", "readyforexecution", "downloaded", "waiting", "paused", "pendingactivation", "failed", "completedwitherrors",
+	}
+
+	harmlessNames = regexp.MustCompile(`(?i)^(` + strings.Join([]string{
+		`Computer Reset`,                    // AMI
+		`EventService\b.*`,                  // AMI
+		`(Configure: |ConfigBIOS:)BIOS\..*`, // Dell, as a task and as a job; a boot override causes it
+		`Power On|Power Off|Restart`,        // Lenovo's schedules
+		`vmm (dis)?connect task`,            // Huawei's virtual media
+	}, "|") + `)$`)
+
+	// harmlessTargets are where a task's request may have gone (DSP2046, Task.Payload).
+	harmlessTargets = regexp.MustCompile(`(?i)(` + strings.Join([]string{
+		`/ComputerSystem\.Reset`,
+		`/Systems/[^/]+(/Bios)?(/Settings|/Pending|/SD)?`,
+		`/VirtualMedia/.*`,
+		`/EventService/.*`,
+	}, "|") + `)/?$`)
 )
 
 // readUpdate looks for a firmware update that is running now. One that only waits for a reboot is none.
 func (e *examination) readUpdate(ctx context.Context) bool {
-	tasks, hasTasks := e.c.readTasks(ctx)
-	if i := slices.IndexFunc(tasks, isRunningUpdate); i >= 0 {
+	hasTasks := e.findUpdate(ctx, e.c.root.Tasks, "Tasks")
+	hasJobs := e.Update == "" && e.findUpdate(ctx, e.c.root.JobService, "Jobs")
+	hasOwnState := e.Update == "" && e.vendor.readUpdate != nil && e.vendor.readUpdate(ctx, e)
+
+	return e.Update != "" || e.UpdateUnread == "" && (hasTasks || hasJobs || hasOwnState)
+}
+
+// findUpdate reports whether the BMC has the collection.
+func (e *examination) findUpdate(ctx context.Context, service link, collection string) bool {
+	tasks, exists, err := e.c.readTasks(ctx, service, collection)
+	e.noteUnread(err)
+
+	if i := slices.IndexFunc(tasks, e.c.mayBeUpdate); i >= 0 {
 		e.Update = e.c.plain(nameTask(tasks[i]))
 	}
 
-	if e.Update != "" {
-		return true
-	}
-
-	hasOwnState := e.vendor.readUpdate != nil && e.vendor.readUpdate(ctx, e)
-
-	return hasTasks || hasOwnState
+	return exists
 }
 
-// readTasks takes the collection from its fixed place below the TaskService (DSP2046, Task), which saves a request.
-func (c *Client) readTasks(ctx context.Context) (tasks []json.RawMessage, isKnown bool) {
-	if c.root.Tasks == "" {
-		return nil, false
+// noteUnread takes the result of a request that could have shown an update.
+func (e *examination) noteUnread(err error) {
+	const longest = 300
+
+	if err != nil && e.UpdateUnread == "" {
+		e.UpdateUnread = e.c.printable(err.Error(), longest)
 	}
-
-	path := strings.TrimRight(string(c.root.Tasks), "/") + "/Tasks"
-	if c.canExpand() {
-		path += "?$expand=."
-	}
-
-	members, isKnown := c.readPages(ctx, path)
-	for i, raw := range members {
-		isLink := lookup(raw, "TaskState") == ""
-		if isLink && i >= len(members)-mostTasks {
-			raw = c.readDocument(ctx, linkAt(raw))
-		}
-
-		tasks = append(tasks, raw)
-	}
-
-	return tasks, isKnown && ctx.Err() == nil
 }
 
-// readPages returns the members of a collection as the BMC lists them. It asks once, because a power cycle waits for it.
-func (c *Client) readPages(ctx context.Context, path string) (members []json.RawMessage, isWhole bool) {
-	for range maxPages {
-		var page pageDocument
-		if _, err := c.fetch(ctx, request{method: http.MethodGet, path: path}, 1, &page); err != nil {
-			return members, false
-		}
-
-		members = append(members, page.Members...)
-		if page.NextLink == "" || string(page.NextLink) == path {
-			return members, true
-		}
-
-		path = string(page.NextLink)
-	}
-
-	return members, false
-}
-
-func isRunningUpdate(raw json.RawMessage) bool {
-	task := schema[taskDocument](raw)
-	if !strings.EqualFold(string(task.State), string(schemas.RunningTaskState)) {
+func (c *Client) mayBeUpdate(task json.RawMessage) bool {
+	if slices.Contains(idleStates, stateOf(task)) {
 		return false
 	}
 
-	hasName := updateName.MatchString(lookup(raw, "Name"))
-	hasTarget := strings.Contains(lookup(raw, "Payload", "TargetUri"), "/UpdateService")
-	hasMessage := slices.ContainsFunc(*schema[list[json.RawMessage]](descend(raw, "Messages")), func(m json.RawMessage) bool {
-		return updateMessage.MatchString(lookup(m, "MessageId"))
-	})
+	isOwn := c.isOwnTask(linkAt(task)) || c.isOwnTask(linkAt(task, "TaskMonitor"))
+	hasName := harmlessNames.MatchString(lookup(task, "Name"))
+	hasTarget := harmlessTargets.MatchString(lookup(task, "Payload", "TargetUri"))
 
-	return hasName || hasTarget || hasMessage
+	return !isOwn && !hasName && !hasTarget
 }
 
 func nameTask(raw json.RawMessage) string {
@@ -101,7 +86,9 @@ func nameTask(raw json.RawMessage) string {
 		name = "task " + lookup(raw, "Id")
 	}
 
-	return addPercent(name, lookup(raw, "PercentComplete"))
+	huawei := strings.TrimSuffix(lookup(raw, "Oem", "Huawei", "TaskPercentage"), "%")
+
+	return addPercent(name, cmp.Or(lookup(raw, "PercentComplete"), huawei))
 }
 
 func addPercent(name, percent string) string {

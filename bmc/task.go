@@ -55,6 +55,7 @@ func (c *Client) follow(ctx context.Context, a answer, there func(context.Contex
 	if monitor == "" {
 		return nil
 	}
+	c.ownTasks.Store(monitor, true)
 	said := "reports no status"
 	for {
 		if err := sleep(ctx, max(after, c.cfg.Timeouts.Poll)); err != nil {
@@ -69,6 +70,7 @@ func (c *Client) follow(ctx context.Context, a answer, there func(context.Contex
 			}
 			return fmt.Errorf("%w; the task %s %s", err, monitor, said)
 		case now.status == http.StatusNotFound, now.status == http.StatusGone:
+			c.ownTasks.Delete(monitor)
 			return nil
 		case now.status == http.StatusServiceUnavailable, now.status == http.StatusTooManyRequests:
 		case !now.ok():
@@ -76,6 +78,7 @@ func (c *Client) follow(ctx context.Context, a answer, there func(context.Contex
 		default:
 			done, task, err := c.taskEnded(monitor, now)
 			if done || err != nil {
+				c.ownTasks.Delete(monitor) // an iBMC uses the number again
 				return err
 			}
 			said = c.secrets.scrub(task.String())
@@ -85,6 +88,13 @@ func (c *Client) follow(ctx context.Context, a answer, there func(context.Contex
 		}
 		after = retryAfter(now.header, time.Now())
 	}
+}
+
+// isOwnTask takes the path of a task or of its monitor.
+func (c *Client) isOwnTask(path string) bool {
+	_, isOwn := c.ownTasks.Load(path)
+
+	return isOwn
 }
 
 // monitorOf finds where the BMC shows the progress of an accepted request. This is the header

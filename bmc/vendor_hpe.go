@@ -42,7 +42,10 @@ func hpe() vendor {
 
 // readILOUpdate reads the flash state of HpeiLOUpdateServiceExt.
 func readILOUpdate(ctx context.Context, e *examination) bool {
-	service := descend(e.c.readDocument(ctx, string(e.c.root.UpdateService)), "Oem", "Hpe")
+	document, err := e.c.readIfPresent(ctx, string(e.c.root.UpdateService))
+	e.noteUnread(err)
+
+	service := descend(document, "Oem", "Hpe")
 
 	state := lookup(service, "State")
 	if state == "Writing" || state == "Updating" {

@@ -52,7 +52,7 @@ func (s *Service) patchBiosSettings(x *exchange) Answer {
 	maps.Copy(s.pendingBIOS, patch.Attributes)
 	if s.profile.Boot.JobOnMode {
 		s.counts.configJobs++
-		return s.startTask(TaskRules{UntilBoot: true}, nil, func() Answer { return Answer{Status: http.StatusOK} })
+		return s.startTask(configJob, nil, func() Answer { return Answer{Status: http.StatusOK} })
 	}
 	return orNoContent(s.profile.Patched)
 }

@@ -123,7 +123,7 @@ func (s *Service) patchBoot(x *exchange, resource string, keys []string) Answer 
 	}
 	ignored, dropped := x.effect.ignoreWrite, x.effect.dropOverride
 	if _, ok := given[keyMode]; ok && s.profile.Boot.JobOnMode && x.effect.task == nil {
-		x.effect.task = &TaskRules{UntilBoot: true}
+		x.effect.task = new(configJob)
 	}
 	return s.perhapsTask(x, s.profile.Tasks.Patches, orNoContent(s.profile.Patched), func() {
 		if ignored {

@@ -7,7 +7,7 @@
 // [New] makes a [Service] from a [Config], which describes the machine, the vendor, and what is
 // behind the BMC. The service has a root, a SessionService with sessions, one System with boot
 // override and reset, its EthernetInterfaces, a Chassis, a Manager with virtual media, and a
-// TaskService. The vendor determines
+// TaskService, beside which a Lenovo has a JobService. The vendor determines
 //
 //   - the places of the serial numbers, such as SKU or OEM members;
 //   - how boot overrides are written: whether missing properties are lost, whether a mode is

@@ -57,7 +57,10 @@ func (s *Service) getRoot(*exchange) Answer {
 		d["SessionService"] = link("/redfish/v1/SessionService")
 		d["Links"] = Document{"Sessions": link(sessionsPath)}
 	}
-	if s.profile.reports.flashState {
+	if s.profile.reports.update == updateAsJob {
+		d["JobService"] = link(jobServicePath)
+	}
+	if s.profile.reports.update == updateAsFlashState {
 		d["UpdateService"] = link(updateServicePath)
 	}
 	return s.shaped(ResourceRoot, d)

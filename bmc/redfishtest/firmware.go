@@ -42,6 +42,9 @@ func (s *Service) expanded(x *exchange, a Answer) Answer {
 	if !s.profile.Expands || x.request.URL.Query().Get("$expand") != "." || a.Status != http.StatusOK {
 		return a
 	}
+	if s.profile.RefusesTaskExpansion && x.path == taskServicePath+"/Tasks" {
+		return fail(http.StatusNotImplemented, s.message("QueryNotSupportedOnResource"), "Querying is not supported on the requested resource.")
+	}
 	var d Document
 	_ = json.Unmarshal([]byte(a.Body), &d) // anything else has no members
 	members, _ := d["Members"].([]any)

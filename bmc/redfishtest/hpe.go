@@ -37,7 +37,7 @@ func HPE() Profile {
 	}
 	p.Media.Slots = []Slot{{ID: "1", Types: []string{"Floppy", "USBStick"}}, {ID: "2", Types: []string{"CD", "DVD"}}}
 	p.Consoles = hpeConsoles()
-	p.reports = reportRules{owner: ResourceSystem, events: "IML", flashState: true}
+	p.reports = reportRules{owner: ResourceSystem, events: "IML", update: updateAsFlashState}
 	p.Patched, p.Session.Deleted = iloSuccess(), iloSuccess()
 	p.Decorate = map[Resource]func(Hardware, Document){
 		ResourceSystem: func(h Hardware, d Document) {

@@ -22,6 +22,7 @@ func Huawei() Profile {
 	p.Patched = Answer{Status: http.StatusOK, Body: `{}`}
 	p.Media = MediaRules{Control: "Huawei", Slots: []Slot{{ID: "CD", Types: []string{"CD", "DVD"}}, {ID: "USBStick", Types: []string{"USBStick"}}}}
 	p.Tasks = TaskRules{Media: true, NoLocation: true}
+	p.reports.update = updateAsIBMCTask
 	p.Decorate = map[Resource]func(Hardware, Document){ResourceChassis: huaweiChassis}
 	p.ExtraFor = huaweiBoards
 	return p

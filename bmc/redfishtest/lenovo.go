@@ -24,7 +24,9 @@ func Lenovo() Profile {
 		Slots: []Slot{{ID: "RDOC1", Types: []string{"CD"}, Closed: true}, {ID: "EXT1", Types: []string{"CD", "DVD"}}, {ID: "EXT2", Types: []string{"CD", "DVD"}}},
 	}
 	p.Consoles = lenovoConsoles()
-	p.reports = reportRules{owner: ResourceSystem, events: "PlatformLog", faults: "ActiveLog", bare: "SEL", systemStatus: true}
+	p.reports = reportRules{
+		owner: ResourceSystem, events: "PlatformLog", faults: "ActiveLog", bare: "SEL", systemStatus: true, update: updateAsJob,
+	}
 	p.Decorate = map[Resource]func(Hardware, Document){ResourceChassis: lenovoChassis}
 	p.Extra = []Extra{{
 		Path: "/redfish/v1/Chassis/3",

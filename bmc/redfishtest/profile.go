@@ -28,6 +28,8 @@ type Profile struct {
 	SharedPort bool
 	// Expands offers the query $expand=. for collections (DSP0266, "The $expand query parameter").
 	Expands bool
+	// RefusesTaskExpansion answers that query with 501 for the tasks, as DSP0266 says for a query that is not supported.
+	RefusesTaskExpansion bool
 	// Boot, Reset, Session and ETag describe how the BMC handles requests.
 	Boot    BootRules
 	Reset   ResetRules

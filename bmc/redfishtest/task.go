@@ -1,6 +1,7 @@
 package redfishtest
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"time"
@@ -28,7 +29,13 @@ type TaskRules struct {
 	// UntilBoot executes the write at once, but the task runs until the machine boots, like the
 	// configuration jobs of iDRACs (metal-operator#81).
 	UntilBoot bool
+
+	// name is empty for a task that is named after its number.
+	name string
 }
+
+// configJob is what an iDRAC makes of a BIOS setting. Its name is from NVIDIA/libredfish, tests/mockups/dell.
+var configJob = TaskRules{UntilBoot: true, name: "Configure: BIOS.Setup.1-1"}
 
 // task is a write that is being executed.
 type task struct {
@@ -72,14 +79,15 @@ func (s *Service) perhapsTask(x *exchange, usual bool, done Answer, work func())
 
 // resetTask starts a task for an accepted reset.
 func (s *Service) resetTask(x *exchange, name string, t *transition) Answer {
-	rules := &s.profile.Tasks
+	rules := s.profile.Tasks
 	if x.effect.task != nil {
-		rules = x.effect.task
+		rules = *x.effect.task
 	}
+	rules.name = "Computer Reset" // NVIDIA/libredfish, tests/mockups/nvidia_viking
 	done := s.accepted(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.startTask(*rules, t.done, func() Answer {
+	return s.startTask(rules, t.done, func() Answer {
 		if t.err != nil {
 			return s.notSwitched()
 		}
@@ -135,7 +143,7 @@ func (s *Service) settle() {
 func (s *Service) taskDocument(t *task) Document {
 	d := Document{
 		"@odata.id": taskServicePath + "/Tasks/" + t.id, "@odata.type": "#Task.v1_4_3.Task",
-		"Id": t.id, "Name": "Task " + t.id, "TaskState": t.state(), "TaskStatus": "OK",
+		"Id": t.id, "Name": cmp.Or(t.rules.name, "Task "+t.id), "TaskState": t.state(), "TaskStatus": "OK",
 	}
 	switch {
 	case !t.done() && t.rules.NoLocation:

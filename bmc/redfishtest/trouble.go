@@ -23,8 +23,9 @@ type reportRules struct {
 	owner                Resource
 	events, faults, bare string
 	newestFirst          bool
-	// lifecycleController is Dell's DellLCService, flashState HPE's UpdateService, and systemStatus Lenovo's boot stage.
-	lifecycleController, flashState, systemStatus bool
+	// lifecycleController is Dell's DellLCService, and systemStatus Lenovo's boot stage.
+	lifecycleController, systemStatus bool
+	update                            updateStyle
 }
 
 type event struct {
@@ -36,7 +37,6 @@ const (
 	updateServicePath = "/redfish/v1/UpdateService"
 	lifecycleService  = "/Oem/Dell/DellLCService"
 	lifecycleAction   = lifecycleService + "/Actions/DellLCService.GetRemoteServicesAPIStatus"
-	updateTaskID      = "JID_1"
 
 	// clockError is how far the clock of every BMC is behind, as an unsynchronised one may be.
 	clockError = 26 * time.Hour
@@ -156,19 +156,7 @@ func (s *Service) postRemoteServicesStatus(x *exchange) Answer {
 	return found(Document{"LCStatus": "Ready", "ServerStatus": s.nameStage().dell})
 }
 
-// hasUpdateTask is false for an iLO, which only shows an update in its UpdateService. The caller holds the lock.
-func (s *Service) hasUpdateTask() bool {
-	return s.trouble.Update != "" && !s.profile.reports.flashState
-}
-
-func (s *Service) describeUpdateTask() Document {
-	return Document{
-		"@odata.id": taskServicePath + "/Tasks/" + updateTaskID, "@odata.type": "#Task.v1_5_1.Task",
-		"Id": updateTaskID, "Name": s.trouble.Update, "TaskState": "Running", "TaskStatus": "OK", "PercentComplete": 40,
-	}
-}
-
-// findReport returns the document of a log, of a failed part or of the update service, or nil.
+// findReport returns the document of a log, of a failed part, of a job or of the update service, or nil.
 func (s *Service) findReport(path string) Document {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -176,8 +164,9 @@ func (s *Service) findReport(path string) Document {
 	documents := map[string]Document{}
 	s.addLogs(documents)
 	s.addFailedParts(documents)
+	s.addJobs(documents)
 
-	if s.profile.reports.flashState {
+	if s.profile.reports.update == updateAsFlashState {
 		flash := Document{"State": "Idle"}
 		if s.trouble.Update != "" {
 			flash = Document{"State": "Updating", "FlashProgressPercent": 40}

@@ -47,7 +47,7 @@ func (r Reading) ListEvidence() []string {
 // DescribeActivity says what the firmware is doing, or returns "" if that is unknown.
 func (r Reading) DescribeActivity() string {
 	if r.Update != "" {
-		return "its BMC reports a running firmware update (" + r.Update + ")"
+		return "its BMC reports a running task that may be a firmware update (" + r.Update + ")"
 	}
 
 	activity := map[Stage]string{
@@ -56,11 +56,15 @@ func (r Reading) DescribeActivity() string {
 		NoBootDevice: "its firmware has found nothing to boot",
 		PastPOST:     "its POST is over",
 	}[r.Stage]
-	if activity == "" {
-		return ""
+
+	switch {
+	case activity != "":
+		return "its BMC reports that " + activity + " (" + r.StageName + ")"
+	case r.UpdateUnread != "":
+		return "its BMC fails to show whether a firmware update is running (" + r.UpdateUnread + ")"
 	}
 
-	return "its BMC reports that " + activity + " (" + r.StageName + ")"
+	return ""
 }
 
 // DescribeFaults names the faulty parts, or returns "".

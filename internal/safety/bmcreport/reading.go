@@ -63,9 +63,11 @@ type Reading struct {
 	Stage Stage  `json:"stage,omitempty"`
 	// StageName is the BMC's own word for Stage.
 	StageName string `json:"stageName,omitempty"`
-	// Update names the firmware update that is running.
-	Update string  `json:"update,omitempty"`
-	Faults []Fault `json:"faults,omitempty"`
+	// Update names the running task that is a firmware update, or is not known to be harmless.
+	Update string `json:"update,omitempty"`
+	// UpdateUnread is why something that would show an update could not be read. It is empty for a BMC that has no such thing.
+	UpdateUnread string  `json:"-"`
+	Faults       []Fault `json:"faults,omitempty"`
 	// Log has the severe entries first, and the newest first among equals.
 	Log []Entry `json:"log,omitempty"`
 	// FirstBoot is the first enabled entry of the boot order.
@@ -92,6 +94,9 @@ type Entry struct {
 
 // Knows reports whether the BMC has answered on a topic.
 func (r Reading) Knows(topic Topic) bool { return slices.Contains(r.Known, topic) }
+
+// MayBeUpdating reports whether the power must stay on (I14, I30).
+func (r Reading) MayBeUpdating() bool { return r.Update != "" || r.UpdateUnread != "" }
 
 // IsOff reports whether the machine is known to be off.
 func (r Reading) IsOff() bool { return r.Power == "Off" }

@@ -72,19 +72,23 @@ func (e *UpdateError) Error() string {
 // updateCheckAge lets the check before the boot override also serve the power cut that follows it.
 const updateCheckAge = 30 * time.Second
 
-// RefuseUpdate returns an *UpdateError if the machine is on, and its BMC shows a firmware update.
+// RefuseUpdate returns an *UpdateError if the machine is on, and its BMC shows a firmware update, or fails to show its tasks.
 func (s *Session) RefuseUpdate(ctx context.Context) error {
 	if s.interruptsUpdate || s.Identity.PowerState == bmc.Off || time.Since(s.sawNoUpdate) < updateCheckAge {
 		return nil
 	}
 
-	if reading := s.examine(ctx, bmcreport.TopicUpdate); reading.Update != "" {
+	reading := s.examine(ctx, bmcreport.TopicUpdate)
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if reading.MayBeUpdating() {
 		return &UpdateError{reading}
 	}
 
 	s.sawNoUpdate = time.Now()
 
-	return ctx.Err()
+	return nil
 }
 
 // InterruptUpdate is for an operator who was shown the update, and has confirmed the power cut.
@@ -102,7 +106,7 @@ func (b BMCs) AwaitUpdate(ctx context.Context, n inventory.Node, running *Update
 
 		// A BMC that restarts in its own update is silent, which is not the end.
 		switch reading, _ := b.Examine(ctx, n, bmcreport.Ask(bmcreport.TopicUpdate)); {
-		case reading.Update != "":
+		case reading.MayBeUpdating():
 			running = &UpdateError{reading}
 		case reading.Knows(bmcreport.TopicUpdate):
 			return nil
