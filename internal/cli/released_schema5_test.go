@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
 	"path/filepath"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -62,11 +64,11 @@ func (s releasedState) listInstalled(t *testing.T) map[string]string {
 	return installed
 }
 
-// Release c2caf8b9 wrote the first sample, 2df39ccf the second, and 6596b799 the third. Each has five installed nodes, a finished
+// The releases c2caf8b9, 2df39ccf, 6596b799 and a0b12eae wrote these samples, in that order. Each has five installed nodes, a finished
 // bootstrap step, two etcd snapshots, a wiped disk, a hold and a suspension.
 func TestReleasedStatesOfSchema5AndTheirBackupsOpenWhole(t *testing.T) {
 	t.Parallel()
-	for _, sample := range []string{"schema-5", "schema-5-requests", "schema-5-open-jobs"} {
+	for _, sample := range []string{"schema-5", "schema-5-requests", "schema-5-open-jobs", "schema-5-last-boots"} {
 		t.Run(sample, func(t *testing.T) {
 			t.Parallel()
 			for _, state := range unpackReleasedStates(t, sample) {
@@ -98,15 +100,47 @@ func TestReleasedStatesOfSchema5AndTheirBackupsOpenWhole(t *testing.T) {
 	}
 }
 
-// The removal was killed after its cordon. Only the second sample has it in the list of open jobs.
+// The removal was killed after its cordon. The first sample does not have it in the list of open jobs.
 func TestAReleasedStateKeepsAnUnfinishedRemovalWithItsFlags(t *testing.T) {
 	t.Parallel()
-	for sample, wantEvents := range map[string]int{"schema-5-requests": 114, "schema-5-open-jobs": 106} {
+	for sample, wantEvents := range map[string]int{"schema-5-requests": 114, "schema-5-open-jobs": 106, "schema-5-last-boots": 113} {
 		for _, state := range unpackReleasedStates(t, sample) {
 			state.runCommand(t, "status").says(t, exitDone, "remove node-04", "--accept-dhcp", "--to-maintenance")
 			if events := strings.Count(state.runCommand(t, "events", "-o", "json").out, "\n"); events < wantEvents {
 				t.Errorf("%s has %d of %d events", state, events, wantEvents)
 			}
+		}
+	}
+}
+
+func TestI28AReleasedStateKeepsTheLastBootOfEachMachine(t *testing.T) {
+	t.Parallel()
+
+	const schematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
+
+	for _, state := range unpackReleasedStates(t, "schema-5-last-boots") {
+		s, err := store.Open(filepath.Join(string(state), "state.db"))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		machines, err := s.Machines()
+		if err := errors.Join(err, s.Close()); err != nil {
+			t.Fatal(err)
+		}
+
+		boots := map[string]bool{}
+		for _, m := range machines {
+			want := record.LastBoot{ID: m.Boot.ID, Version: "v1.14.1", Source: record.FromDisk, ByFirmware: true, Schematic: schematic}
+			if diff := cmp.Diff(want, m.Boot); diff != "" {
+				t.Errorf("machine %s of %s (-want +got):\n%s", m.ID, state, diff)
+			}
+
+			boots[m.Boot.ID] = true
+		}
+
+		if len(boots) != 5 || boots[""] {
+			t.Errorf("%s has the boots %v, want five", state, boots)
 		}
 	}
 }
