@@ -40,23 +40,16 @@ func nastyFleet(t *testing.T) *fleet.Fleet {
 	return f
 }
 
-// Commands show the values of machines, files and commits as plain text only.
-func TestNoCommandSendsATerminalWhatOthersSay(t *testing.T) {
-	t.Parallel()
-	f := nastyFleet(t)
-	broken := t.TempDir()
-	put(t, f, "nodes/demo/node-03.yaml", "serial: S3\n")
-	if r := provision(t, "inventory", "validate", "--config", f.ConfigFile()); r.status != exitDone {
-		t.Fatalf("status %d: %s", r.status, r.out)
-	}
-	writeFile(t, filepath.Join(broken, "n1.yaml"), fmt.Sprintf("%+q: x\nserial: %+q\nip: %+q\n", clitest.HostileText, clitest.HostileText, clitest.HostileText))
-	writeFile(t, filepath.Join(broken, "::error file=x::approved.yaml"), "x: 1\n")
-	// Some commands show values of the machines. These are the arguments that they need for that,
-	// and whether they must show the text.
-	asked := map[string]struct {
-		args  []string
-		shows bool
-	}{
+// invocation has the arguments with which a command shows values of the machines, and whether it must show the hostile text.
+type invocation struct {
+	args  []string
+	shows bool
+}
+
+// listInvocations returns them by command. broken is an inventory with errors.
+func listInvocations(t *testing.T, f *fleet.Fleet, broken string) map[string]invocation {
+	t.Helper()
+	return map[string]invocation{
 		"":                   {args: []string{"--yes"}, shows: true},
 		"plan":               {shows: true},
 		"status":             {shows: true},
@@ -80,9 +73,24 @@ func TestNoCommandSendsATerminalWhatOthersSay(t *testing.T) {
 		"cluster kubeconfig": {args: []string{"demo", "--out", "-"}},
 		"cluster health":     {args: []string{"demo", "--timeout", "1s"}},
 	}
+}
+
+// Commands show the values of machines, files and commits as plain text only.
+func TestNoCommandSendsATerminalWhatOthersSay(t *testing.T) {
+	t.Parallel()
+	f := nastyFleet(t)
+	broken := t.TempDir()
+	put(t, f, "nodes/demo/node-03.yaml", "serial: S3\n")
+	if r := provision(t, "inventory", "validate", "--config", f.ConfigFile()); r.status != exitDone {
+		t.Fatalf("status %d: %s", r.status, r.out)
+	}
+	writeFile(t, filepath.Join(broken, "n1.yaml"), fmt.Sprintf("%+q: x\nserial: %+q\nip: %+q\n", clitest.HostileText, clitest.HostileText, clitest.HostileText))
+	writeFile(t, filepath.Join(broken, "::error file=x::approved.yaml"), "x: 1\n")
+	asked := listInvocations(t, f, broken)
 	more := [][]string{ // the other forms of their output
 		{"status", "--unknown"}, {"plan", "--cluster", "demo", "-o", "markdown"}, {"inventory", "validate", "--inventory", broken, "-o", "github"},
 		{"inventory", "validate", "--inventory", broken, "-o", "gitlab"}, {"inventory", "validate", "--inventory", broken, "-o", "sarif"},
+		{"hold", "-o", "yaml"}, {"events", "-o", "yaml"}, {"status", "-o", "yaml"},
 		{"plan", "--cluster", "demo", "--inventory", broken}, {"status", "--selector", clitest.HostileText}, {"hold", clitest.HostileText, "--cluster", "demo", "--reason", "x"}, {clitest.HostileText}, {"--cluster", "demo", "--node", clitest.HostileText},
 	}
 	run := func(args []string) result {

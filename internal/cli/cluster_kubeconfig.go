@@ -74,8 +74,7 @@ func (a *app) clusterKubeconfig(ctx context.Context, r *health.Cluster, f kubeco
 		return &statusError{exitFailed, fmt.Sprintf("get the kubeconfig of %s: %v", r.Name, err)}
 	}
 	if f.out == "-" {
-		_, err := a.out.Write(fresh)
-		return err
+		return a.printDocument(fresh)
 	}
 	merged, err := machineconfig.MergeKubeconfig(existing, fresh)
 	if err != nil {

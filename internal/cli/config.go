@@ -157,8 +157,7 @@ func (a *app) configRender(ctx context.Context, out string) error {
 		return err
 	}
 	if out == "" || out == "-" {
-		_, err := a.out.Write(config.Data())
-		return err
+		return a.printDocument(config.Data())
 	}
 	if err := a.keepOutOfGit(ctx, out); err != nil {
 		return err

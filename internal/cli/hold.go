@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/cmd/provision/shown"
 	"github.com/talos-provision/provision/internal/util/sudo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -151,7 +152,8 @@ func (a *app) listHolds(ctx context.Context) error {
 	if s.asJSON {
 		return a.printJSON(holds)
 	}
-	return tableOf(a.out, []string{"CLUSTER", "NODE", "SINCE", "BY", "REASON"}, holds, func(h store.Hold) []string {
+	asTyped := shown.NewWriter(&a.stdout) // a.out would complete the commands in a reason
+	return tableOf(asTyped, []string{"CLUSTER", "NODE", "SINCE", "BY", "REASON"}, holds, func(h store.Hold) []string {
 		return []string{h.Cluster, h.Node, h.Since.Local().Format(time.DateTime), orDash(h.By), h.Reason}
 	})
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
@@ -87,8 +86,7 @@ func (a *app) renderDNSMasq(f renderFlags) error {
 	if err != nil {
 		return usageError("render dnsmasq.conf: %v", err)
 	}
-	_, err = fmt.Fprint(a.out, text)
-	return err
+	return a.printDocument([]byte(text))
 }
 
 // configName returns the name of the configuration file for a comment in dnsmasq.conf.
@@ -120,7 +118,7 @@ func (a *app) renderIPXE(f renderFlags) error {
 	if err != nil {
 		return usageError("render the iPXE script: %v", err)
 	}
-	if _, err := fmt.Fprint(a.out, text); err != nil {
+	if err := a.printDocument([]byte(text)); err != nil {
 		return err
 	}
 	for _, p := range problems {

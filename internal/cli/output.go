@@ -11,7 +11,6 @@ import (
 	"text/tabwriter"
 
 	"golang.org/x/term"
-	"sigs.k8s.io/yaml"
 
 	"github.com/talos-provision/provision/cmd/provision/shown"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -113,11 +112,12 @@ func (a *app) printItem(value any) error {
 }
 
 func (a *app) printYAML(mark string, value any) error {
-	text, err := yaml.Marshal(value)
+	text, err := shown.YAML(value)
 	if err != nil {
 		return err
 	}
-	return tell(a.out, "%s", lines(mark+string(text)))
+	_, err = io.WriteString(a.out, mark+string(text))
+	return err
 }
 
 // table writes aligned rows below a heading.

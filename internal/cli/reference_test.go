@@ -98,6 +98,8 @@ These rules prevent an unset shell variable from selecting more machines:
 
 Every command accepts these flags, and its section names those that have an effect on it. ´-o json´ and ´-o yaml´ have the
 same content. A command that reports events prints one line of JSON, or one document of YAML, for each.
+Characters that could control a terminal or a CI log are escaped, in JSON and YAML in such a way that the values stay the same.
+A rendered config reaches a pipe or a file byte for byte. A command whose output cannot be written fails, but a job that has begun runs to its end first.
 `, "´", "`") + flagBlock(flagsBelow(root, globalHeading)) + `
 ## Environment
 

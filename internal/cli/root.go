@@ -86,8 +86,9 @@ type app struct {
 	loaded atomic.Pointer[settings.File]
 	// tolerated is nil unless the command goes on although the inventory has errors.
 	tolerated atomic.Pointer[isolation.Inventory]
-	// placedOut and placedErrOut are behind out and errOut.
+	// placedOut and placedErrOut are behind out and errOut, and stdout is behind placedOut.
 	placedOut, placedErrOut placingWriter
+	stdout                  checkedWriter
 	// commit is nil unless the command reads a daemon's checkout in place of a clone.
 	commit atomic.Pointer[daemonCommit]
 	// cloneIsStale means that the operator's files lack a commit that the daemon has.
@@ -167,17 +168,18 @@ func Run(ctx context.Context, args []string, caller Caller) int {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a := &app{
-		in: caller.In, placedOut: placingWriter{to: caller.Out}, placedErrOut: placingWriter{to: caller.ErrOut}, terminal: caller.Terminal,
+		in: caller.In, stdout: checkedWriter{to: caller.Out, interrupt: cancel}, placedErrOut: placingWriter{to: caller.ErrOut}, terminal: caller.Terminal,
 		flags: flags{sudo: caller.Sudo}, interrupted: ctx.Done(), bmcs: new(bmc.Pool),
 		completing: slices.ContainsFunc(args, isCompletionRequest),
 	}
+	a.placedOut.to = &a.stdout
 	a.out = shown.NewWriter(&a.placedOut)
 	a.errOut = shown.NewWriter(&a.placedErrOut)
 	root := rootCommand(a)
 	root.SetArgs(args)
 	defer a.restoreOwners()
 	defer a.adviseTalosconfig()
-	return a.exitStatus(root.ExecuteContext(ctx))
+	return a.finish(root.ExecuteContext(ctx))
 }
 
 // exitStatus prints an error and returns its exit status.
@@ -228,6 +230,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 			if err := cmp.Or(refuseEmptyArguments(c, args), refuseIdle(c), a.checkOutput()); err != nil {
 				return err
 			}
+			a.stdout.noteCommand(pathBelow(c))
 			a.resolveDaemonConfig()
 			a.placeAdvice(c)
 			return nil

@@ -176,8 +176,7 @@ func (d *daemonSetup) ipxeDir() string {
 
 func (d *daemonSetup) write(text []byte) error {
 	if d.flags.out == "" {
-		_, err := d.out.Write(text)
-		return err
+		return d.printDocument(text)
 	}
 	mode := fs.FileMode(0o644)
 	if info, err := os.Stat(d.configFile()); err == nil { // it may have the URL of a chat

@@ -19,6 +19,9 @@ func terminalOf(stream any) *os.File {
 	if w, places := stream.(*placingWriter); places {
 		stream = w.to
 	}
+	if w, checks := stream.(*checkedWriter); checks {
+		stream = w.to
+	}
 	if f, isFile := stream.(*os.File); isFile && isTerminal(f) {
 		return f
 	}

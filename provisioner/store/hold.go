@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	sentence "github.com/talos-provision/provision/internal/util/advice"
 )
 
 // Hold keeps the program off a machine and its BMC until a person ends it.
@@ -34,7 +36,8 @@ func (h Hold) Text(cluster, node string) string {
 	if h.Cluster != cluster || h.Node != node {
 		as = " as " + h.Cluster + "/" + h.Node
 	}
-	return fmt.Sprintf("%s holds it%s since %s: %s", cmp.Or(h.By, "somebody"), as, h.Since.Local().Format(time.DateTime), h.Reason)
+	since := h.Since.Local().Format(time.DateTime)
+	return fmt.Sprintf("%s holds it%s since %s: %s", cmp.Or(h.By, "somebody"), as, since, sentence.Quote(h.Reason))
 }
 
 // MachineID is the ID of the machine. A hold from schema 3 only has the name of its node.

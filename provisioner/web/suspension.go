@@ -42,8 +42,12 @@ func (s Suspension) Text() string {
 	if s.By != "" {
 		text += " (" + s.By + ")"
 	}
-	if s.Reason != "" {
-		text += ": " + s.Reason
+	reason := s.Reason
+	if s.Cause == store.SuspendedByRequest { // the other reasons are ours
+		reason = advice.Quote(reason)
+	}
+	if reason != "" {
+		text += ": " + reason
 	}
 	return text
 }

@@ -85,7 +85,7 @@ func (e examination) describeHold(nodes []Node) Diagnosis {
 	}
 
 	text := cmp.Or(hold.By, "An operator") + " has put " + nodes[0].Name + " on hold"
-	d.Evidence = []string{strings.TrimSuffix(text+": "+hold.Reason, ": ") + "."}
+	d.Evidence = []string{strings.TrimSuffix(text+": "+advice.Quote(hold.Reason), ": ") + "."}
 	d.Next = ReleaseNodes(e.Cluster, listNames(nodes))
 
 	mayBeSwapped := func(n Node) bool { return n.isSilent() && n.BMC != "" }

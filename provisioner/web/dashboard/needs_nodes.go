@@ -53,7 +53,7 @@ func (n nodeRow) holdNeed() need {
 		return need{}
 	}
 	held := need{
-		Kind: needOnHold, Cause: cmp.Or(n.Hold.Reason, "no reason was given") + " (" + cmp.Or(n.Hold.By, "somebody") + ")",
+		Kind: needOnHold, Cause: cmp.Or(advice.Quote(n.Hold.Reason), "no reason was given") + " (" + cmp.Or(n.Hold.By, "somebody") + ")",
 		Remedy: "release it to allow work on it again", Places: n.with(action{verb: advice.Release}),
 	}
 	switch {

@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"sync/atomic"
+)
+
+// followCommands print until they are interrupted, so they have nothing left to do without their output.
+var followCommands = []string{"events", "watch"}
+
+// checkedWriter is standard output. It keeps the first error, because a job must go on without its reader, and most
+// text is printed without a check.
+type checkedWriter struct {
+	to     io.Writer
+	failed atomic.Pointer[error]
+	// interrupt ends the command at that error, if onlyFollows is set.
+	interrupt   func()
+	onlyFollows atomic.Bool
+}
+
+func (w *checkedWriter) Write(text []byte) (int, error) {
+	n, err := w.to.Write(text)
+	if err != nil && w.failed.CompareAndSwap(nil, &err) && w.onlyFollows.Load() {
+		w.interrupt()
+	}
+
+	return n, err
+}
+
+func (w *checkedWriter) noteCommand(path string) {
+	w.onlyFollows.Store(slices.Contains(followCommands, path))
+}
+
+// finish prints how a command has ended, and returns its exit status. Lost output is a failure, unless there is another one.
+func (a *app) finish(err error) int {
+	failed := a.stdout.failed.Load()
+	if failed == nil {
+		return a.exitStatus(err)
+	}
+
+	say(a.errOut, "provision: the output is incomplete: %v\n", *failed)
+
+	if err == nil || errors.Is(err, *failed) || a.stdout.onlyFollows.Load() {
+		return exitFailed
+	}
+
+	return a.exitStatus(err)
+}
+
+// printDocument writes a file that another program reads. It is only escaped on a terminal.
+func (a *app) printDocument(content []byte) error {
+	var to io.Writer = &a.stdout
+	if terminalOf(a.out) != nil {
+		to = a.out
+	}
+
+	_, err := to.Write(content)
+
+	return err
+}
