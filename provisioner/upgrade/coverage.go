@@ -25,7 +25,7 @@ var subjects = []struct{ probe, name string }{
 }
 
 // neverChecked is what no probe reaches.
-var neverChecked = []string{"a cold start", "other traffic", "what applications do"}
+var neverChecked = []string{"a cold start", "the joining of new nodes", "other traffic", "what applications do"}
 
 // coverage has the probes that each node has passed after its change. It is safe for concurrent use.
 type coverage struct {
