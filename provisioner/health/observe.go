@@ -107,7 +107,9 @@ func (r *Cluster) observeCluster(ctx context.Context) verdict.Observation {
 		}
 		if object, listed := objects[seen.Talos.Kubernetes.Name]; listed {
 			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours}
+			seen.Object.HasPodCIDR, seen.Object.NetworkUp = object.HasPodCIDR, object.NetworkUp
 		}
+		seen.PodErrors = verdict.ReadPodErrors(ctx, r.admin, seen.Talos)
 		if n.serves() {
 			planes = append(planes, verdict.EtcdNode{Name: n.Name, Host: n.address(), API: r.admin})
 		}

@@ -34,6 +34,8 @@ type Node struct {
 	Taints map[string]string
 	// Pressure has the pressure conditions that are true, such as DiskPressure.
 	Pressure []string
+	// HasPodCIDR is about spec.podCIDR, and NetworkUp means that a CNI has set the condition NetworkUnavailable to false.
+	HasPodCIDR, NetworkUp bool
 }
 
 // Nodes returns all Node objects, sorted by name.
@@ -66,6 +68,10 @@ func nodeOf(n *corev1.Node) Node {
 		Kubelet: info.KubeletVersion, Labels: n.Labels, Unschedulable: n.Spec.Unschedulable, Pressure: listPressure(n),
 		Ready: slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
 			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+		}),
+		HasPodCIDR: n.Spec.PodCIDR != "",
+		NetworkUp: slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
+			return c.Type == corev1.NodeNetworkUnavailable && c.Status == corev1.ConditionFalse
 		}),
 	}
 	if cordonedByUs(n) {

@@ -98,9 +98,26 @@ func unhealthyBesideJobs(f Facts) []web.Blocker {
 	changesMembers := slices.ContainsFunc(f.Record.Open, func(j record.OpenJob) bool { return !j.IsRollout() && !f.canWait(j) })
 	isInTurn := slices.ContainsFunc(f.listUnexplained(), func(issue web.HealthIssue) bool { return isStopped && f.isInTurn(issue.Node) })
 
-	if changesConfig || changesMembers || isInTurn {
+	switch {
+	case changesConfig, isInTurn:
+		return nil
+	case changesMembers:
+		return f.findCrashesBesideJobs()
+	}
+
+	return unhealthy(f)
+}
+
+// findCrashesBesideJobs returns the static pods that fail on the nodes of no job. While etcd has its quorum, a job that changes
+// the members is not their cause, and cannot end without them.
+func (f Facts) findCrashesBesideJobs() []web.Blocker {
+	if f.Health.Quorum != diagnosis.QuorumHeld || f.machineFacts.Restoring {
 		return nil
 	}
+
+	f.Health.Findings = slices.DeleteFunc(slices.Clone(f.Health.Findings), func(issue web.HealthIssue) bool {
+		return !verdict.IsAboutStaticPod(verdict.Code(issue.Code), issue.Subject) || f.isInOpenJob(issue.Node)
+	})
 
 	return unhealthy(f)
 }

@@ -126,6 +126,20 @@ func TestANodeThatHasComeBackBeforeItsWipeIsKept(t *testing.T) {
 	}
 }
 
+func TestI24ACrashOnAnotherControlPlaneComesBeforeAReinstallation(t *testing.T) {
+	t.Parallel()
+
+	for crashing, isFirst := range map[string]bool{"n2": true, "n1": false} {
+		f := reinstalling(store.Node{}, healthyWorker, false)
+		f.Health.Quorum = diagnosis.QuorumHeld
+		f.Health.Findings = []web.HealthIssue{{Code: "not-running", Status: web.ClusterUnhealthy, Node: crashing, Subject: "kube-apiserver"}}
+
+		if c := condition.Of(f); c.Blockers[0].Cause == diagnosis.HealthRule != isFirst {
+			t.Errorf("with a crash on %s, the blockers are %+v", crashing, c.Blockers)
+		}
+	}
+}
+
 func TestAFailureInTheFirmwareIsOnlyQuotedUntilAProbeKnowsBetter(t *testing.T) {
 	t.Parallel()
 

@@ -24,6 +24,8 @@ type cluster struct {
 	etcd    verdict.Etcd
 	network verdict.Network
 	verdict verdict.Verdict
+	// podErrors has verdict.Node.PodErrors by the names of the control planes.
+	podErrors map[string][]string
 
 	api      *kubernetes.Cluster
 	failures int // lists that have failed in a row

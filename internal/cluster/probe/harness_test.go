@@ -124,6 +124,13 @@ func (s *site) open(inventory.Node, time.Duration) (Talos, error) {
 	return s, nil
 }
 
+// apiServerError is in the log of every API server that is not ready.
+const apiServerError = "kube-apiserver logs: unknown admission plugin"
+
+func (*site) FailureCauses(context.Context, string) ([]string, error) {
+	return []string{apiServerError}, nil
+}
+
 func (*site) Redact(_ context.Context, _, message string) (string, error) { return message, nil }
 
 func (s *site) dial(context.Context, inventory.Node) (BMC, error) {

@@ -46,6 +46,7 @@ const (
 // Talos is the Talos API of a cluster's nodes. talos.Admin implements it.
 type Talos interface {
 	verdict.EtcdAPI
+	verdict.CauseAPI
 	systempods.Redactor
 	Vitals(ctx context.Context, host string, identified func(identity.Facts) bool) talos.Vitals
 	Kubeconfig(ctx context.Context, host string) ([]byte, error)
@@ -206,6 +207,7 @@ func (p *Prober) sweep(ctx context.Context, interval, maxPowerAge time.Duration)
 		seen := c.buildObservation()
 		lists.Go(func() { c.surveyNetwork(ctx, seen) })
 		lists.Go(func() { c.surveyEtcd(ctx) })
+		lists.Go(func() { c.readPodErrors(ctx) })
 	}
 	p.askBMCs(ctx, maxPowerAge)
 	lists.Wait()

@@ -53,6 +53,18 @@ func (c *cluster) surveyNetwork(ctx context.Context, seen verdict.Observation) {
 	c.network = network
 }
 
+// readPodErrors leaves out the nodes of a job, whose pods restart on purpose.
+func (c *cluster) readPodErrors(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, powerWait)
+	defer cancel()
+	c.podErrors = map[string][]string{}
+	for _, n := range c.nodes {
+		if n.answers() && n.controlPlane && !n.working {
+			c.podErrors[n.Name] = verdict.ReadPodErrors(ctx, n.talos, n.vitals.Running)
+		}
+	}
+}
+
 func (c *cluster) buildObservation() verdict.Observation {
 	o := verdict.Observation{Cluster: c.name, Time: time.Now(), Etcd: c.etcd, Network: c.network, Listed: c.objects != nil, Partial: c.partial}
 	for _, n := range c.nodes {
@@ -66,11 +78,13 @@ func (c *cluster) buildObservation() verdict.Observation {
 		seen.Held = n.known.Hold != nil && !n.known.Hold.Removed
 		seen.Foreign = n.foreign
 		seen.Boot = n.known.Boot
+		seen.PodErrors = c.podErrors[n.Name]
 		if n.answers() { // otherwise the diagnosis has its faults
 			seen.Hardware = n.hardware
 		}
 		if object := n.object(); object != nil {
 			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours && !n.working}
+			seen.Object.HasPodCIDR, seen.Object.NetworkUp = object.HasPodCIDR, object.NetworkUp
 		}
 		o.Nodes = append(o.Nodes, seen)
 	}
@@ -110,7 +124,7 @@ func reasonOf(f verdict.Finding) string {
 	return cmp.Or(map[verdict.Code]string{
 		verdict.Failing: reasonController, verdict.Retrying: reasonRetrying, verdict.Diagnostic: reasonDiagnostic, verdict.APIDown: reasonAPIDown,
 		verdict.NotReady: reasonNotReady, verdict.NotRegistered: reasonNotReady, verdict.NodeUnknown: reasonNotReady, verdict.Pressure: reasonPressure,
-		verdict.NetworkPodFailing: reasonNetworkPod,
+		verdict.NetworkPodFailing: reasonNetworkPod, verdict.NoPodCIDR: reasonNetworkPod,
 	}[f.Code], reasonIncomplete)
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/cluster/systempods"
+	"github.com/talos-provision/provision/internal/util/advice"
 )
 
 // Network is what is wrong with the pods of the CNI, of kube-proxy and of cluster DNS. The gates of a rollout do not survey it,
@@ -35,6 +36,22 @@ func (o Observation) SurveyNetwork(ctx context.Context, api NetworkAPI, talos sy
 		fault.ReadLastError(ctx, talos, controlPlane)
 	}
 	return Network{Faults: faults, Err: err}
+}
+
+var podCIDRHint = advice.Format("check that the controller manager or a cloud controller runs node-ipam-controller, and that the pod subnets "+
+	"have room; if a change of the machine config is the cause, revert it and run %s", advice.ConfigApply.OnCluster())
+
+// podCIDRFindings leaves alone a cluster that assigns no pod CIDR at all, and a Node whose CNI has addresses of its own.
+func (o Observation) podCIDRFindings() (found []Finding) {
+	if !slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.Object != nil && n.Object.HasPodCIDR }) {
+		return nil
+	}
+	for _, n := range o.Nodes {
+		if object := n.Object; n.answers() && object != nil && !object.HasPodCIDR && !object.NetworkUp {
+			found = append(found, find(NoPodCIDR, n.Name, "its Node object %s has got no pod CIDR, so it can take no workload", object.Name))
+		}
+	}
+	return found
 }
 
 func (o Observation) networkFindings() (found []Finding) {

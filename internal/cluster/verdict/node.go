@@ -30,6 +30,8 @@ type Node struct {
 	Boot record.LastBoot
 	// Hardware is what its BMC has last reported of its parts.
 	Hardware bmcreport.Reading
+	// PodErrors are the last errors of its static pods, as ReadPodErrors returns them.
+	PodErrors []string
 	// Object is nil if the list of Nodes does not have it.
 	Object *Object
 }
@@ -43,6 +45,8 @@ type Object struct {
 	Pressure []string
 	// Cordoned means that it has a cordon of ours.
 	Cordoned bool
+	// HasPodCIDR is about spec.podCIDR, and NetworkUp means that a CNI has set the condition NetworkUnavailable to false.
+	HasPodCIDR, NetworkUp bool
 }
 
 func (n Node) answers() bool { return n.Talos.Reached && n.Talos.Err == nil }
@@ -65,9 +69,7 @@ func (n Node) findings(cluster string, listed, apiDown bool) []Finding {
 	if r.Stage != "running" {
 		found = append(found, find(NotRunning, n.Name, "%s", DescribeStage(r)).about(SubjectStage))
 	}
-	for _, pod := range r.UnreadyPods {
-		found = append(found, find(NotRunning, n.Name, "its static pod %s is not ready", pod).about(string(pod)))
-	}
+	found = append(found, n.findUnreadyPods(cluster)...)
 	switch {
 	case r.Kubernetes.Unregistered: // its machine config says so
 	case listed:
@@ -84,6 +86,11 @@ func (n Node) findings(cluster string, listed, apiDown bool) []Finding {
 	}
 	found = append(found, n.findUnbooted(cluster)...)
 	return append(found, Convergence(advice.Subject{Cluster: cluster, Node: n.Name, Host: r.Host}, r)...)
+}
+
+// Ailments returns what keeps the cluster from being healthy, as far as the node's own Talos tells.
+func (n Node) Ailments(cluster string) []Finding {
+	return slices.DeleteFunc(n.findings(cluster, false, false), func(f Finding) bool { return f.Status == Healthy })
 }
 
 // The subjects of NotRunning, besides the names of static pods.

@@ -54,6 +54,7 @@ const (
 
 	NetworkPodFailing  Code = "network-pod-failing"
 	NetworkPodsUnknown Code = "network-pods-unknown"
+	NoPodCIDR          Code = "no-pod-cidr"
 
 	EtcdUnreachable Code = "etcd-unreachable"
 	EtcdMembers     Code = "etcd-members"
@@ -101,6 +102,7 @@ var meanings = map[Code]struct {
 	BIOSDiffers:   {Healthy, nil},
 
 	NetworkPodFailing:  {Unhealthy, advice.Format("if a change of the machine config is the cause, revert it and run %s, with --no-health if Talos' own check waits for the pod", advice.ConfigApply.OnCluster())},
+	NoPodCIDR:          {Unhealthy, podCIDRHint},
 	NetworkPodsUnknown: {Healthy, advice.Text("check `kubectl get pods --all-namespaces`")},
 
 	EtcdUnreachable: {Unhealthy, advice.Text("check `talosctl etcd status` and `talosctl logs etcd` on the control planes")},
@@ -213,7 +215,7 @@ func Judge(o Observation) Verdict {
 	if !slices.ContainsFunc(o.Nodes, func(n Node) bool { return n.ControlPlane && n.answers() }) {
 		etcd = nil
 	}
-	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.networkFindings(), o.Warnings(), o.rotationFindings())
+	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.podCIDRFindings(), o.networkFindings(), o.Warnings(), o.rotationFindings())
 	for i, f := range v.Findings {
 		f.Hint = Advise(f, advice.Subject{Cluster: o.Cluster, Node: f.Node, Host: hosts[f.Node]})
 		if f.Code == Unreachable && !installed[f.Node] { // it may wait in maintenance mode at a leased address
@@ -258,7 +260,7 @@ func (o Observation) apiDown() bool {
 			return true // as far as is known (I14)
 		}
 		status := o.Etcd.Status[n.Name]
-		return n.ControlPlane && n.Talos.Reached && status.Err == nil && status.Leader != 0 && EtcdDown(n.Talos) == "" && !slices.Contains(n.Talos.UnreadyPods, talos.APIServer)
+		return n.servesAPI() && status.Err == nil && status.Leader != 0
 	}
 	return !o.Listed && !o.Partial && len(o.controlPlanes()) > 0 && !slices.ContainsFunc(o.Nodes, serves)
 }

@@ -47,6 +47,13 @@ func (o *Observation) crashCNI() *Node {
 	return &o.Nodes[3]
 }
 
+func (o *Observation) withholdPodCIDR() *Object {
+	for _, n := range o.Nodes[:3] {
+		n.Object.HasPodCIDR = true
+	}
+	return o.Nodes[3].Object
+}
+
 func (o *Observation) expire(name string, days time.Duration) {
 	o.Nodes[0].Talos.Certificates = []talos.Certificate{{Name: name, NotAfter: o.Time.Add(days * 24 * time.Hour)}}
 }
@@ -69,6 +76,8 @@ func TestI23UnhealthyUnknownAndWarningsAreToldApart(t *testing.T) {
 		"a worker is silent":        {func(o *Observation) { o.Nodes[3].Talos = talos.Running{} }, Unhealthy, "n3 unreachable"},
 		"a Node is NotReady":        {func(o *Observation) { o.Nodes[3].Object.Ready, o.Nodes[3].Talos.Ready = false, false }, Unhealthy, "n3 node-not-ready"},
 		"a Node has pressure":       {func(o *Observation) { o.Nodes[3].Object.Pressure = []string{"DiskPressure"} }, Unhealthy, "n3 node-pressure"},
+		"a Node has no pod CIDR":    {func(o *Observation) { o.withholdPodCIDR() }, Unhealthy, "n3 no-pod-cidr"},
+		"its CNI needs none":        {func(o *Observation) { o.withholdPodCIDR().NetworkUp = true }, Healthy, ""},
 		"the CNI crashes":           {func(o *Observation) { o.crashCNI() }, Unhealthy, "n3 network-pod-failing"},
 		"it crashes during a hold":  {func(o *Observation) { o.crashCNI().Held = true }, Healthy, "n3 network-pod-failing"},
 		"it crashes during a turn":  {func(o *Observation) { o.crashCNI().Object.Cordoned = true }, Healthy, "n3 cordoned-by-provision,n3 network-pod-failing"},
