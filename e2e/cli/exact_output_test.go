@@ -42,7 +42,7 @@ func checkLostOutput(t *testing.T, args ...string) bool {
 	var errOut strings.Builder
 	status := cli.Run(ctx, args, cli.Caller{In: strings.NewReader(""), Out: &out, ErrOut: &errOut})
 
-	hasFailed := status != exitDone && ctx.Err() == nil && strings.Contains(errOut.String(), syscall.ENOSPC.Error())
+	hasFailed := status != exitDone && ctx.Err() == nil && strings.Count(errOut.String(), syscall.ENOSPC.Error()) == 1
 	if out.wasWritten.Load() && !hasFailed {
 		t.Errorf("%q has lost its output, and ends with status %d: %s", args, status, &errOut)
 	}

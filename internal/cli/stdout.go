@@ -14,7 +14,7 @@ var followCommands = []string{"events", "watch"}
 // text is printed without a check.
 type checkedWriter struct {
 	to     io.Writer
-	failed atomic.Pointer[error]
+	failed atomic.Pointer[statusError]
 	// interrupt ends the command at that error, if onlyFollows is set.
 	interrupt   func()
 	onlyFollows atomic.Bool
@@ -22,11 +22,16 @@ type checkedWriter struct {
 
 func (w *checkedWriter) Write(text []byte) (int, error) {
 	n, err := w.to.Write(text)
-	if err != nil && w.failed.CompareAndSwap(nil, &err) && w.onlyFollows.Load() {
+	if err == nil {
+		return n, nil
+	}
+
+	w.failed.CompareAndSwap(nil, &statusError{exitFailed, "the output is incomplete: " + err.Error()})
+	if w.onlyFollows.Load() {
 		w.interrupt()
 	}
 
-	return n, err
+	return n, w.failed.Load()
 }
 
 func (w *checkedWriter) noteCommand(path string) {
@@ -40,11 +45,11 @@ func (a *app) finish(err error) int {
 		return a.exitStatus(err)
 	}
 
-	say(a.errOut, "provision: the output is incomplete: %v\n", *failed)
-
-	if err == nil || errors.Is(err, *failed) || a.stdout.onlyFollows.Load() {
-		return exitFailed
+	if err == nil || errors.Is(err, failed) || a.stdout.onlyFollows.Load() {
+		return a.exitStatus(failed)
 	}
+
+	say(a.errOut, "provision: %v\n", failed)
 
 	return a.exitStatus(err)
 }
