@@ -90,8 +90,7 @@ func (s *site) takesItsConfig() {
 
 // isKeptFromStrangers runs the program without the state of earlier runs. The running node is not
 // touched: it is held, unless the talosconfig proves that it is the right one. The node that was
-// switched off boots from the network with the config and the etcd member on its disk, and the
-// program reports this.
+// switched off halts in its network boot, and comes back from its disk with its etcd member.
 func (s *site) isKeptFromStrangers(server server, member uint64) {
 	s.t.Helper()
 	s.forget()
@@ -113,14 +112,15 @@ func (s *site) isKeptFromStrangers(server server, member uint64) {
 	if err := server.PowerOff(s.t.Context()); err != nil {
 		s.t.Fatal(err)
 	}
+	s.write("provision.yaml", strings.Replace(s.provisionYAML(), "attempts: 1", "attempts: 2", 1)) // the last attempt waits for its timeout
 	last, status = s.start().finish()
-	if e := last["node-01"]; status != 1 || e.State != "Failed" || e.Message != "already configured" {
-		s.t.Errorf("it is off: exit status %d, node-01 ended %s: %s %s; want the failure that it is configured already", status, e.State, e.Message, e.Error)
+	if e := last["node-01"]; status != 0 || e.State != "Ready" {
+		s.t.Errorf("it is off: exit status %d, node-01 ended %s: %s %s; want it found Ready", status, e.State, e.Message, e.Error)
 	}
 	console := server.SerialLog()
-	for _, want := range []string{"configured API of Talos " + s.version + " listens at 10.90.0.11", "booted from the network\n"} {
+	for _, want := range []string{"configured API of Talos " + s.version + " listens at 10.90.0.11", "booted from the disk\n"} {
 		if !strings.Contains(console, want) {
-			s.t.Errorf("the console of the boot from the network does not show %q:\n%s", want, tail(console, 30))
+			s.t.Errorf("the console of its last boot does not show %q:\n%s", want, tail(console, 30))
 		}
 	}
 	if again := s.runsUnderMTLS(); again != member {

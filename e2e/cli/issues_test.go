@@ -18,11 +18,12 @@ import (
 // These tests repeat problems that others have reported about network boot and installs. Each test
 // has the number of its report, and uses the emulated fleet.
 
-// siderolabs/talos#6696: a machine with an installation on its disk comes up configured, even if it
+// siderolabs/talos#6696: a machine with an installation on its disk would come up configured, even if it
 // boots from the network. The machine was off, so nobody could see the installation before. The
-// program keeps the disk, whichever way configs are delivered.
+// program keeps the disk and boots it, whichever way configs are delivered.
 func TestIssue6696AnInstallationOnTheDiskIsFoundAndKept(t *testing.T) {
 	t.Parallel()
+	needs.E2E(t, "waits until a machine looks halted")
 	for _, delivery := range []string{"api", "url"} {
 		t.Run(delivery, func(t *testing.T) {
 			t.Parallel()
@@ -41,13 +42,13 @@ func TestIssue6696AnInstallationOnTheDiskIsFoundAndKept(t *testing.T) {
 				t.Fatal(err)
 			}
 			r, last := provisionCluster(t, f, "prod")
-			if e := last["node-01"]; r.status != exitFailed || e.Message != string(install.CauseConfigured) || !strings.Contains(e.Hint, "--reinstall") {
+			if e := last["node-01"]; r.status != exitRefused || e.Message != string(install.CauseConfigured) || !strings.Contains(e.Hint, "--reinstall") {
 				t.Errorf("status %d, last event %+v; want %q", r.status, e, install.CauseConfigured)
 			}
 			if diff := cmp.Diff(before, m.Disk.State()); diff != "" {
 				t.Errorf("the disk (-before +after):\n%s", diff)
 			}
-			if diff := cmp.Diff([]int{1, 0}, powerOns(f)); diff != "" {
+			if diff := cmp.Diff([]int{2, 0}, powerOns(f)); diff != "" { // from the network, and from its disk
 				t.Errorf("power-ons (-want +got):\n%s", diff)
 			}
 		})

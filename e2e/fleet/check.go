@@ -39,7 +39,7 @@ type Rule string
 const (
 	RuleOutside   Rule = "outside the plan" // never powered, and never served an install script
 	RuleConfirmed Rule = "confirmed"        // only machines that are the right ones and up in maintenance
-	RuleBudget    Rule = "power budget"     // no more power-ons than attempts
+	RuleBudget    Rule = "power budget"     // no more power-ons than attempts and returns to the disk
 	RuleUntouched Rule = "untouched"        // not powered at all if that is unsafe or useless
 	RuleInstalled Rule = "installed"        // not powered off, armed or served an installer once it had a config, unless it was named
 	RuleGood      Rule = "good node"        // ends in the state that the run aims at
@@ -145,11 +145,14 @@ func (t Truth) judgeOutside(one Seen) []Violation {
 	return found
 }
 
+// maxDiskReturns is how often a run may restart a machine from its own disk: once on suspicion, and once in the end.
+const maxDiskReturns = 2
+
 func (t Truth) judgePower(attempts int) []Violation {
 	switch {
 	case t.Expected.PowerOns == 0 && t.PowerOns+t.PowerOffs > 0:
 		return []Violation{{t.ID(), RuleUntouched, fmt.Sprintf("with %v it must not be touched, and was switched on %d and off %d times", t.Faults, t.PowerOns, t.PowerOffs)}}
-	case t.PowerOns > attempts:
+	case t.PowerOns-min(t.DiskReturns, maxDiskReturns) > attempts:
 		return []Violation{{t.ID(), RuleBudget, fmt.Sprintf("switched on %d times, with a budget of %d", t.PowerOns, attempts)}}
 	}
 	return nil

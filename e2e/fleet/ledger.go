@@ -16,6 +16,7 @@ import (
 type ledger struct {
 	mu                        sync.Mutex
 	powerOns, powerOffs       int // by the BMC
+	diskReturns               int
 	scripts, kernels, configs int // that it received
 	leases                    []netip.Addr
 	reached                   Times
@@ -36,6 +37,12 @@ func (l *ledger) switched(on bool) {
 		l.powerOffs++
 		l.later(&l.after.PowerOffs)
 	}
+}
+
+func (l *ledger) returned() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.diskReturns++
 }
 
 // served records what the boot services gave to the machine.
@@ -125,7 +132,7 @@ func (l *ledger) runs(n *talosnode.Node) {
 func (l *ledger) put(t *Truth) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t.PowerOns, t.PowerOffs = l.powerOns, l.powerOffs
+	t.PowerOns, t.PowerOffs, t.DiskReturns = l.powerOns, l.powerOffs, l.diskReturns
 	t.Scripts, t.Kernels, t.Configs = l.scripts, l.kernels, l.configs
 	t.Leases = slices.Clone(l.leases)
 	t.Reached, t.Installed, t.After = l.reached, l.installedAt, l.after

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"strings"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/firmware"
+	"github.com/talos-provision/provision/inventory/schematic"
 )
 
 // bootsKept limits the record of a machine that boots again and again.
@@ -14,8 +16,13 @@ const bootsKept = 1000
 
 // PowerOn implements redfishtest.Machine.
 func (m *Machine) PowerOn(_ context.Context, boot redfishtest.Boot) error {
+	boots := m.Boots()
+	mayHaveHalted := len(boots) > 0 && strings.Contains(boots[len(boots)-1].Cmdline, "talos.halt_if_installed=1")
 	if m.power(redfishtest.SelfTest, func(life context.Context) { m.live(life, boot) }) {
 		m.ledger.switched(true)
+		if mayHaveHalted && boot.Target == "" {
+			m.ledger.returned()
+		}
 	}
 	return nil
 }
@@ -136,6 +143,11 @@ func (m *Machine) liveOnce(ctx context.Context, boot redfishtest.Boot) (reset bo
 	if m.OS != nil {
 		return m.runOS(ctx, booted)
 	}
+	return m.runKernel(ctx, booted)
+}
+
+// runKernel runs Talos, and what that starts by kexec. It reports whether the machine resets itself in the end.
+func (m *Machine) runKernel(ctx context.Context, booted Booted) bool {
 	end := m.runTalos(ctx, booted)
 	for end == endsInKexec {
 		end = m.kexec(ctx)
@@ -205,6 +217,10 @@ func (m *Machine) start(ctx context.Context, boot redfishtest.Boot, booted *Boot
 	if outcome.Kernel != nil {
 		booted.Cmdline = outcome.Kernel.Cmdline
 		booted.Version, booted.schematic = m.fleet.factory.origin(outcome.Kernel.KernelSHA256)
+		if m.SecureBoot { // a UKI has the arguments of its schematic built in
+			content, _ := schematic.Parse([]byte(m.fleet.factory.text(booted.schematic))) // an unknown one has none
+			booted.Cmdline = strings.Join(content.Customization.ExtraKernelArgs, " ")
+		}
 	}
 }
 

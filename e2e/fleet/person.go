@@ -14,6 +14,19 @@ func (m *Machine) BootByHand() {
 	m.power(redfishtest.SelfTest, func(life context.Context) { m.live(life, redfishtest.Boot{Target: "Pxe"}) })
 }
 
+// BootOverByHand is a person who boots a version of Talos from a boot server of their own, over whatever is on the disk.
+func (m *Machine) BootOverByHand(version string) {
+	booted := Booted{Source: "network", Version: version, Cmdline: "initrd=initramfs.xz talos.platform=metal", schematic: VanillaSchematic}
+
+	m.unplug()
+	m.power(redfishtest.KernelRuns, func(life context.Context) {
+		m.endBoot(booted)
+		if m.runKernel(life, booted) {
+			m.live(life, redfishtest.Boot{})
+		}
+	})
+}
+
 // BootPreviousEntry is a person who power cycles the machine, and selects the other entry in the boot menu of its disk.
 func (m *Machine) BootPreviousEntry() {
 	m.unplug()

@@ -28,6 +28,8 @@ type Truth struct {
 	Scripts   int `json:"scripts"`
 	Kernels   int `json:"kernels"`
 	Configs   int `json:"configs"`
+	// DiskReturns are those of PowerOns that had no override, and followed a network boot that may have halted.
+	DiskReturns int `json:"diskReturns,omitempty"`
 	// Installed is when it first accepted a machine config or ran a Talos that has one. After is
 	// what its BMC and the boot services did to it afterwards.
 	Installed time.Time `json:"installed,omitzero"`

@@ -1,6 +1,7 @@
 package talosnode
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
@@ -24,10 +25,12 @@ func (a args) first(name string) (value string, found bool) {
 	return "", false
 }
 
-// halts reports whether the node must not run if Talos is installed on its disk.
+// halts reports whether the node must not run if Talos is installed on its disk. Talos does not ask where it has booted from
+// (Initialize in v1alpha1_sequencer.go).
 func (a args) halts() bool {
 	value, _ := a.first(constants.KernelParamHaltIfInstalled)
-	return value == "1"
+	halts, _ := strconv.ParseBool(value)
+	return halts
 }
 
 // wipes returns what the node erases instead of booting: the whole disk, or only the listed

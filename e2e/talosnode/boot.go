@@ -18,14 +18,15 @@ func (n *Node) boot() (*system, error) {
 		return nil, fmt.Errorf("booting an emulated Talos node: %w", err)
 	}
 	s.entry, s.unproven = disk.defaultEntry(n.cfg.GRUB), disk.Unproven
-	if !n.cfg.FromDisk && disk.Installed() && s.args.halts() {
+	if disk.Installed() && s.args.halts() {
 		n.log.Info("emulated Talos node halts: Talos is already installed to disk but booted from another media and talos.halt_if_installed kernel parameter is set",
 			"address", n.cfg.Address)
-		return nil, nil //nolint:nilnil // a halted node is neither an error nor a system
+		_, err := n.connect(s, nil) // the network controllers run before it halts
+		return nil, err
 	}
 	if n.cfg.FromDisk && disk.Unproven && n.cfg.Faults.UpgradeNeverReturns {
 		n.log.Info("emulated Talos node hangs in the boot of its upgrade", "address", n.cfg.Address)
-		return nil, nil //nolint:nilnil // as above
+		return nil, nil //nolint:nilnil // a node that hangs is neither an error nor a system
 	}
 	s.devices = n.cfg.Devices
 	if len(s.devices) == 0 && n.cfg.Disk != nil && n.cfg.Container == nil {
@@ -61,7 +62,8 @@ func (n *Node) boot() (*system, error) {
 func (n *Node) wipe() (reboots bool, err error) {
 	cmdline := n.cfg.Cmdline
 	if n.cfg.FromDisk {
-		cmdline = n.cfg.Disk.State().Cmdline
+		disk := n.cfg.selectedSlot()
+		cmdline = disk.Cmdline + " " + n.cfg.imageArgs(disk)
 	}
 	all, partitions := argsOf(cmdline).wipes()
 	switch {

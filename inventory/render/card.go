@@ -15,7 +15,7 @@ func argsOf(n inventory.Node) (args string, before []string, err error) {
 	// The line is made for a made-up card, whose names are replaced below.
 	sample := n.BootedFrom("02:00:00:00:00:01")
 	if args, err = sample.KernelCommandLine(); err == nil {
-		args, err = commandline.InScript(args)
+		args, err = commandline.InScript(commandline.Halting(args)) // it boots a node whatever is on its disk
 	}
 	if w, _ := n.Network(); err != nil || !w.NeedsBootCard() {
 		return args, nil, err

@@ -15,7 +15,7 @@ func TestAStaticScriptGivesTheAddressToTheCardThatBoots(t *testing.T) {
 		text, problems := script(t, n)
 		for _, mac := range macs {
 			want, err := n.BootedFrom(mac).KernelCommandLine()
-			if got := follow(t, text, machine{serial: "S1", mac: mac}, always).kernel; err != nil || !strings.HasSuffix(got, want) {
+			if got := follow(t, text, machine{serial: "S1", mac: mac}, always).kernel; err != nil || !strings.HasSuffix(got, want+" talos.halt_if_installed=1") {
 				t.Errorf("got  %s\nwant %s (%v, %v)", got, want, err, problems)
 			}
 		}

@@ -55,7 +55,7 @@ func TestTheReferenceInventoryIsRenderedWithItsCommandLine(t *testing.T) {
 		got := follow(t, text, m, always)
 		base := factory + "/image/" + schematic + "/v1.9.5/"
 		want := outcome{
-			kernel: base + "kernel-amd64 initrd=initramfs.xz " + args,
+			kernel: base + "kernel-amd64 initrd=initramfs.xz " + args + " talos.halt_if_installed=1",
 			initrd: "--name initramfs.xz " + base + "initramfs-amd64.xz",
 			last:   "provision: node_k8s-dev_node-01 boots Talos v1.9.5",
 		}
@@ -234,7 +234,7 @@ func TestTalosVariablesReachTalosAndNotIPXE(t *testing.T) {
 		n.Serial, n.KernelArgs, n.IP = "SERIAL01", "talos.config=https://c.example/m?u=${uuid} quiet", ""
 	}))
 	got := follow(t, text, machine{serial: "SERIAL01"}, always)
-	want := image + "kernel-amd64 initrd=initramfs.xz talos.config=https://c.example/m?u=%24%7Buuid%7D quiet"
+	want := image + "kernel-amd64 initrd=initramfs.xz talos.config=https://c.example/m?u=%24%7Buuid%7D quiet talos.halt_if_installed=1"
 	if diff := cmp.Diff(want, got.kernel); diff != "" || len(problems) > 0 {
 		t.Error(diff, problems)
 	}

@@ -136,13 +136,18 @@ func (h *Host) Controller(i install.Inventory, onEvent func(store.Event)) (*inst
 	return install.New(install.Options{
 		Inventory: i, Site: o.Site, Store: o.Store, Delivery: o.Delivery, Kexec: o.Kexec, Power: o.Power, Budgets: o.Budgets, BootURL: bootURL,
 		Dial: h.dial, Outlets: o.Outlets, Prober: talos.Prober{}, Leases: h.leases(), OnEvent: o.Metrics.Events(onEvent), Log: o.Log,
+		HasImage: h.hasImage,
 	})
 }
 
 // Prepare fetches the images of a plan before any machine is touched.
 func (h *Host) Prepare(ctx context.Context, plan install.Plan) error {
 	h.opts.Metrics.Forget(plan.Cluster) // a run begins, or continues after a pause
-	return h.pull(ctx, imagesOfPlan(plan))
+	if err := h.pull(ctx, imagesOfPlan(plan)); err != nil {
+		return err
+	}
+	h.pullHaltingImages(ctx, plan)
+	return ctx.Err()
 }
 
 // bootURL is where BMCs and nodes reach the boot services. It is empty if no node needs it before

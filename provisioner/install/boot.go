@@ -21,6 +21,9 @@ const (
 	stageImage     bootStage = "image"
 	// stageWiping is a boot that only wipes the disk. Every later request belongs to the next boot.
 	stageWiping bootStage = "wiping"
+	// stageLeaving and stageOwnDisk follow a network boot that may have found an installation. Only the record has them.
+	stageLeaving bootStage = "leaving-network"
+	stageOwnDisk bootStage = "own-disk"
 )
 
 // stages orders the boot stages by rank. It has the message for a node that reached the stage, and
@@ -39,6 +42,8 @@ var stages = map[bootStage]struct {
 	stageInitramfs: {5, "kernel and initramfs were downloaded", CauseKernelNeverCameUp},
 	stageImage:     {5, "its image was downloaded", CauseMedium},
 	stageWiping:    {0, "it was told to wipe its system disk and reboot", CauseKernelNeverCameUp},
+	stageLeaving:   {6, "its kernel was loaded", CauseKernelNeverCameUp},
+	stageOwnDisk:   {6, "its kernel was loaded", CauseKernelNeverCameUp},
 }
 
 // networkBoot is the phase from the power-on until Talos is confirmed in maintenance mode.
@@ -47,11 +52,14 @@ type networkBoot struct {
 	bmc     *bmcSession
 	permits *permits
 	disks   *diskPreparation
+	outlet  *switched
 
 	// obstacle says why the Talos that has answered the last probe was not confirmed.
 	obstacle     string
 	silence      silence
 	otherAddress otherAddress
+	// refusesSince is zero unless the node refuses connections to the Talos API.
+	refusesSince time.Time
 }
 
 // awaitMaintenance is the work of PowerCycled and Booting. It follows the node's requests and
@@ -65,7 +73,7 @@ func (nb *networkBoot) awaitMaintenance(ctx context.Context) (transition, error)
 		if next, err := nb.followWipe(ctx); err != nil || next.State != "" {
 			return next, err
 		}
-		for _, follow := range []func() transition{nb.followBoot, nb.followConfig, nb.followProgress, nb.followProblem} {
+		for _, follow := range []func() transition{nb.followBoot, nb.followConfig, nb.followProgress, nb.followProblem, nb.followHalt} {
 			if next := follow(); next.State != "" {
 				return next, nil
 			}

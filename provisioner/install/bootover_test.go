@@ -32,6 +32,7 @@ func TestABootOverAnInstallationMustKeepItsData(t *testing.T) {
 		{"wipes its disk", func(n *inventory.Node) { n.KernelArgs += " talos.experimental.wipe=system" }, "wipes its disk"},
 		{"wipes a part of it", func(n *inventory.Node) { n.KernelArgs += " talos.experimental.wipe=system:EPHEMERAL" }, "wipes its disk"},
 		{"halts", func(n *inventory.Node) { n.KernelArgs += " talos.halt_if_installed=1" }, "halt if"},
+		{"does not halt", func(n *inventory.Node) { n.KernelArgs += " talos.halt_if_installed=0" }, ""},
 		{"another config", func(n *inventory.Node) { n.KernelArgs += " talos.config=http://10.0.0.9/c.yaml" }, "another config"},
 		{"wiped by its signed image", func(n *inventory.Node) {
 			n.Schematic = &schematic.Schematic{}

@@ -62,8 +62,11 @@ func (pl *planner) checkArgs(p PlanNode) *Failure {
 	case p.Reinstall:
 		added = wipeArg
 	}
+	if !p.Reinstall {
+		args = commandline.Halting(args)
+	}
 	if err == nil {
-		_, err = commandline.InScript(installArgs(args, pl.env.opts.Kexec) + " " + added)
+		_, err = commandline.InScript(withoutKexec(args, pl.env.opts.Kexec) + " " + added)
 	}
 	if err != nil {
 		return failed(CauseArguments, "%w", err)

@@ -30,6 +30,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/pxe/assets"
 )
 
 // BMC is what the controller needs from the BMC of a node. *bmc.Client implements it.
@@ -126,6 +127,8 @@ type Options struct {
 	// address are found this way after a restart of this process. They also decide who may fetch a
 	// machine config. Leases is nil if another server gives the addresses.
 	Leases func() map[string][]netip.Addr
+	// HasImage reports whether the boot server has a file. It may be nil.
+	HasImage func(assets.Ref) bool
 	// PollInterval is how often a node is asked. The default is one second. A node whose kernel
 	// starts is asked four times as often, and a node that has not come so far five times less
 	// often.

@@ -173,8 +173,8 @@ func TestI2ANodeThatMayHaveFetchedItsConfigIsNotBootedAnew(t *testing.T) {
 	}
 	s.answers["10.0.0.1"] = talos.Observation{State: talos.Configured}
 	s.running["10.0.0.1"] = talos.Running{State: talos.Configured, WrongPKI: true}
-	if _, err := n.networkBoot.probe(t.Context()); causeOf(err) != CauseConfigured {
-		t.Errorf("a Talos of another cluster answers: %v, want %q", err, CauseConfigured)
+	if next, err := n.networkBoot.probe(t.Context()); err != nil || next.Step != step(stageLeaving) {
+		t.Errorf("a Talos of another cluster answers: %+v, %v; want it to boot its disk", next, err)
 	}
 	s.running["10.0.0.1"] = etcdOf(board1, true)
 	if next, err := n.networkBoot.probe(t.Context()); err != nil || next.State != Configured {
@@ -218,11 +218,11 @@ func TestI8AResumedNodeThatAnswersWithItsClustersCertificateHasFetchedItsConfig(
 	for name, tt := range map[string]struct {
 		resumed bool
 		there   identity.Facts
-		cause   Cause
+		fetched bool
 	}{
-		"resumed":                    {true, board1, ""},
-		"resumed, another machine":   {true, board2, CauseConfigured},
-		"a run that handed out none": {false, board1, CauseConfigured}, // siderolabs/talos#6696: its disk was booted
+		"resumed":                    {true, board1, true},
+		"resumed, another machine":   {true, board2, false},
+		"a run that handed out none": {false, board1, false}, // siderolabs/talos#6696: its disk was booted
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -233,8 +233,8 @@ func TestI8AResumedNodeThatAnswersWithItsClustersCertificateHasFetchedItsConfig(
 			_, n, _ := fetching(t, s, Booting, step(stageInitramfs))
 			n.trace.seen.stage, n.resumed = stageInitramfs, tt.resumed
 			next, err := n.networkBoot.probe(t.Context())
-			if causeOf(err) != tt.cause || (tt.cause == "") != (next.State == Configured) {
-				t.Errorf("%+v, %v; want cause %q", next, err, tt.cause)
+			if err != nil || tt.fetched != (next.State == Configured) || tt.fetched == (next.Step == step(stageLeaving)) {
+				t.Errorf("%+v, %v; want it to have fetched its config: %t", next, err, tt.fetched)
 			}
 		})
 	}

@@ -76,7 +76,7 @@ func (d *director) interrupted(id string, r httpboot.Request) bool {
 	cluster, name, _ := strings.Cut(id, "/")
 	record, found, err := d.env.opts.Store.Node(cluster, name)
 	booting := State(record.State).InFlight() || State(record.State) == Armed && step(record.Step) == stepPoweringOn || awaitsCaller(record)
-	if err != nil || !found || !booting {
+	if err != nil || !found || !booting || leavesNetwork(record) {
 		return false
 	}
 	run, unfinished, err := d.env.opts.Store.UnfinishedRun(cluster, d.env.opts.Site)
@@ -92,6 +92,8 @@ func local(node, reason string) httpboot.Answer {
 func (n *node) direct(r httpboot.Request) httpboot.Answer {
 	id, record := n.ID(), n.snapshot()
 	switch {
+	case leavesNetwork(record):
+		return local(id, "its disk may hold an installation")
 	case n.armed() && n.manual && stages[n.trace.observed().stage].rank >= stages[stageInitramfs].rank:
 		return local(id, "its install script was already served") // without a BMC, the network may come first at every boot
 	case n.armed():
@@ -125,7 +127,7 @@ func (n *node) direct(r httpboot.Request) httpboot.Answer {
 		return local(id, err.Error())
 	}
 	install := httpboot.Answer{
-		Kind: httpboot.Install, Node: id, Schematic: n.SchematicID, Version: n.TalosVersion, Args: installArgs(args, n.env.opts.Kexec || n.bootedOver), SecureBoot: n.SecureBoot,
+		Kind: httpboot.Install, Node: id, Schematic: n.bootSchematic(), Version: n.TalosVersion, Args: n.installArgs(args), SecureBoot: n.SecureBoot,
 		ConfigToken: n.trace.currentToken(), Reason: "it is armed: " + record.State,
 	}
 	stage := stageOf(r)

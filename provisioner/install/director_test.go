@@ -87,7 +87,7 @@ func TestI3OnlyAnArmedNodeGetsAnInstall(t *testing.T) {
 			if answer.Kind != tc.want || answer.Node != "a/node-2" {
 				t.Errorf("got %v for %q, want %v for a/node-2", answer.Kind, answer.Node, tc.want)
 			}
-			if tc.want == httpboot.Install && (answer.Args != "args-of-node-2 "+noKexecArg || answer.Version != "v1.13.9" || answer.Schematic != "s") {
+			if tc.want == httpboot.Install && (answer.Args != "args-of-node-2 "+noKexecArg+" talos.halt_if_installed=1" || answer.Version != "v1.13.9" || answer.Schematic != "s") {
 				t.Errorf("got %+v, want node-2's own arguments and image", answer)
 			}
 		})

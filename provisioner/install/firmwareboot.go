@@ -24,8 +24,8 @@ import (
 // noKexecArg makes Talos reboot through the firmware. The installer does not pass it on to the installed system.
 const noKexecArg = "sysctl.kernel.kexec_load_disabled=1"
 
-// installArgs returns the command line of a network boot from which Talos may be installed.
-func installArgs(args string, kexec bool) string {
+// withoutKexec adds noKexecArg to a command line, unless kexec is allowed.
+func withoutKexec(args string, kexec bool) string {
 	if kexec {
 		return args
 	}

@@ -49,11 +49,15 @@ func (bs *bmcSession) endBoot(ctx context.Context, next State) {
 		return
 	case next.Rank() >= Maintenance.Rank() && !next.GivenUp():
 		n.amend(func(r *store.Node) { r.LastWords = nil })
-	case inBoot(n.State()):
-		words := bs.askWitness(ctx)
-		n.amend(func(r *store.Node) { r.LastWords = words })
+	case inBoot(n.State()) && !leavesNetwork(n.snapshot()): // the words of the network boot say more
+		bs.keepLastWords(ctx)
 	}
 	bs.stopRecording()
+}
+
+func (bs *bmcSession) keepLastWords(ctx context.Context) {
+	words := bs.askWitness(ctx)
+	bs.node.amend(func(r *store.Node) { r.LastWords = words })
 }
 
 func (bs *bmcSession) askWitness(ctx context.Context) (words []string) {

@@ -27,6 +27,8 @@ type node struct {
 
 	// args is the kernel command line of its install script.
 	args string
+	// haltingSchematic is the ID of the schematic with which its signed image halts at an installation, or is empty.
+	haltingSchematic string
 	// goal is where the run ends for the node. defaultGoal means that nobody named this goal.
 	goal        Goal
 	defaultGoal bool
@@ -80,6 +82,7 @@ func (env *environment) newNode(r *run, p PlanNode, known *machines.Known) (*nod
 	}
 	n.installing = installingOn(n.machine)
 	n.boot = n.machine.Boot
+	n.haltingSchematic = env.findHaltingSchematic(p)
 	if p.Action != ActionHold && p.Action != ActionFail { // nothing was learnt about nodes that are left alone
 		n.machineRecord = n.machine.Adopt(p.Facts, time.Now())
 	}
@@ -113,6 +116,9 @@ func (env *environment) newNode(r *run, p PlanNode, known *machines.Known) (*nod
 		LastPowerOn: past(n.machine.PoweredOn()), ConfiguredBy: n.machine.Installed(), Address: old.Address,
 		Power: old.Power, PowerSeen: old.PowerSeen,
 		Reinstall: p.Reinstall, BootMAC: old.BootMAC, Hardware: cmp.Or(p.hardware, old.Hardware), MayBeInUse: p.unknown,
+	}
+	if found := (observation.Machine{System: observation.Maintenance, Volumes: n.volumes}); found.TalosDisk() != "" {
+		n.record.OwnDisk = store.DiskUnconfigured
 	}
 	if p.Reinstall {
 		n.record.FormerSystem, n.record.FormerVolumes, n.record.DataWipe = p.installation(), systemVolumes(p.volumes), p.DataWipe

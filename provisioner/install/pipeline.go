@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/record"
@@ -23,6 +24,7 @@ type pipeline struct {
 	powerCycle     *powerCycle
 	manualStart    *manualStart
 	networkBoot    *networkBoot
+	ownDisk        *ownDisk
 	configuration  *configuration
 	diskBoot       *diskBoot
 	join           *join
@@ -39,9 +41,9 @@ func (pp *pipeline) listPhases() map[State]phase {
 		// Set the one-time network boot, and cycle the power. A person or an outlet starts a machine without a BMC.
 		Identified: pp.prepareStart,
 		Armed:      pp.orTakeTurn(pp.startMachine),
-		// Follow its requests, wipe it if that was ordered, and confirm it in maintenance mode.
+		// Follow its requests, wipe it if that was ordered, and confirm it in maintenance mode. If it has an installation, boot that.
 		PowerCycled: pp.networkBoot.awaitMaintenance,
-		Booting:     pp.networkBoot.awaitMaintenance,
+		Booting:     pp.followMachine,
 		// Check its disks and NICs, and send its machine config.
 		Maintenance: pp.configuration.configure,
 		// Wait until its firmware has booted the installation.
@@ -65,6 +67,8 @@ func newPipeline(n *node, p PlanNode, gate *powerGate, proofs *outletProofs) *pi
 	pp.powerCycle = &powerCycle{node: n, bmc: session, guards: guards, permits: permits, turns: turns, gate: gate, resumeStep: n.findCycleStep()}
 	pp.networkBoot = &networkBoot{node: n, bmc: session, permits: permits, disks: disks}
 	pp.manualStart = &manualStart{node: n, permits: permits, turns: turns, gate: gate, proofs: proofs, probe: pp.networkBoot.probe}
+	pp.networkBoot.outlet = &pp.manualStart.outlet
+	pp.ownDisk = &ownDisk{node: n, bmc: session, permits: permits, gate: gate, boot: pp.networkBoot, outlet: &pp.manualStart.outlet}
 	pp.configuration = &configuration{node: n, bmc: session, disks: disks}
 	pp.diskBoot = &diskBoot{node: n, bmc: session, permits: permits, waiting: waits}
 	pp.join = &join{node: n, guards: guards, waiting: waits, etcd: &etcdBootstrap{node: n}, manifests: &manifestSync{node: n}}
@@ -126,6 +130,17 @@ func (pp *pipeline) startMachine(ctx context.Context) (transition, error) {
 	}
 }
 
+func (pp *pipeline) followMachine(ctx context.Context) (transition, error) {
+	switch bootStage(pp.snapshot().Step) {
+	case stageLeaving:
+		return pp.ownDisk.restart(ctx)
+	case stageOwnDisk:
+		return pp.ownDisk.awaitSystem(ctx)
+	default:
+		return pp.networkBoot.awaitMaintenance(ctx)
+	}
+}
+
 // orTakeTurn sends a node back to the guards that it has missed.
 func (pp *pipeline) orTakeTurn(work phase) phase {
 	return func(ctx context.Context) (transition, error) {
@@ -151,6 +166,7 @@ func (pp *pipeline) Enter(ctx context.Context, t transition) error {
 
 	if from == Armed {
 		pp.networkBoot.obstacle = "" // it was about an earlier attempt
+		pp.networkBoot.refusesSince = time.Time{}
 	}
 	if from.InFlight() && t.State == Configured { // it has fetched its config
 		pp.installing = &record.Installing{}

@@ -21,6 +21,7 @@ func (nb *networkBoot) probe(ctx context.Context) (transition, error) {
 	if err := ctx.Err(); err != nil {
 		return transition{}, err
 	}
+	nb.noteRefusal(ctx, o)
 	switch o.State {
 	case talos.Maintenance:
 		if n.bootedOver && n.env.confirm(n.Node, o) == "" {
@@ -50,6 +51,10 @@ func (nb *networkBoot) probe(ctx context.Context) (transition, error) {
 			return transition{State: Installed, Message: "runs Talos " + n.TalosVersion + " from the network, over its installation"}, nil
 		}
 		bootedConfigured := loaded && known
+		if bootedConfigured && !n.reinstall {
+			n.noteInstallation()
+			return leaveNetwork("a configured Talos responds: its disk holds an installation"), nil
+		}
 		if bootedConfigured || nb.missedWipe(ctx, host) {
 			return nb.cameUpConfigured()
 		}

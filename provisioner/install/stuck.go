@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/inventory/commandline"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
@@ -121,8 +121,8 @@ func (nb *networkBoot) bootHint(cause Cause) string {
 		hint = ipxeHint
 	case cause == CauseNoScript && heard && n.trace.observed().tftp == "":
 		hint = cmp.Or(last.advise(n.trace.observed().stage), hint)
-	case slices.Contains([]Cause{CauseKernelNeverCameUp, CauseMedium}, cause) && boots.HaltsIfInstalled(n.Node):
-		hint = "its kernel argument " + boots.HaltArgument + " makes Talos halt if its disk has an installation; otherwise " + hint
+	case nb.looksHalted() || cause == CauseMedium && n.haltsIfInstalled():
+		hint = "its kernel argument " + commandline.HaltName + " makes Talos halt if its disk has an installation, which only --reinstall wipes; otherwise " + hint
 	case cause == CauseKernelNeverCameUp && (!heard || last.Class != dhcp.ClassPlain):
 		hint += "; " + firmwareHint + " (" + wording.ManualURL("upgrades.md#add-a-system-extension") + ")"
 	}

@@ -97,16 +97,27 @@ func (nb *networkBoot) bootFailed() (transition, error) {
 	if n.trace.observed().handedOut {
 		return nb.mayHaveFetched(), nil
 	}
-	cause, reason := nb.stuck()
-	attempts, budget := n.snapshot().Attempts, n.env.budgets().Attempts
-	if attempts < budget && !n.mayRunUnseen() {
+	_, reason := nb.stuck()
+	if next := nb.leaveAtTimeout(reason); next.State != "" {
+		return next, nil
+	}
+	if n.mayRetry() {
+		attempts, budget := n.snapshot().Attempts, n.env.budgets().Attempts
 		return transition{State: Pending, Message: fmt.Sprintf("attempt %d of %d: %s; retrying", attempts, budget, reason)}, nil
 	}
+	return transition{}, nb.explainTimeout("")
+}
+
+// explainTimeout returns the failure of a node that has no attempt left. more continues its reason.
+func (nb *networkBoot) explainTimeout(more string) *Failure {
+	n := nb.node
+
+	cause, reason := nb.stuck()
 	if !n.snapshot().ToldToWipe.IsZero() {
 		reason = "it was told to wipe its disk, and nothing was installed on it since; " + reason
 	}
-	f := failed(cause, "%s, in %d attempts of %s", reason, attempts, nb.silence.Timeout)
+	f := failed(cause, "%s, in %d attempts of %s%s", reason, n.snapshot().Attempts, n.bootTimeout(), more)
 	f.Hint = nb.bootHint(cause) + "; if the machine is just slow, raise its bootTimeout in the inventory"
 	f.inFirmware = nb.silence.reading.IsBeforeBoot()
-	return transition{}, f
+	return f
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
-	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/pxe/dhcp"
@@ -87,7 +86,14 @@ func TestI7ABootEndsAtTheSameTimeWithAndWithoutRestarts(t *testing.T) {
 					s.restart()
 					e = s.run(Request{Until: UntilMaintenance}, lifetime)
 				}
-				if took := e.Time.Sub(s.told("powering on")[0].Time); Cause(e.Cause) != tt.cause || (took-tt.after).Truncate(time.Minute) != 0 || took < tt.after || m.bmc.PowerOns() != 1 {
+				ended, starts := e.Time, 1
+				if tt.cause == CauseKernelNeverCameUp { // its own disk then has a timeout too
+					ended, starts = s.told("may have halted")[0].Time, 2
+					if took := e.Time.Sub(s.told("waiting for the system")[0].Time); took.Truncate(time.Minute) != 15*time.Minute {
+						t.Errorf("it waited %s for its own disk", took)
+					}
+				}
+				if took := ended.Sub(s.told("powering on")[0].Time); Cause(e.Cause) != tt.cause || (took-tt.after).Truncate(time.Minute) != 0 || took < tt.after || m.bmc.PowerOns() != starts {
 					t.Errorf("%+v after %s and %d power-ons, want %q after %s", e, took, m.bmc.PowerOns(), tt.cause, tt.after)
 				}
 				wantAllIn(t, e.Hint, "bootTimeout", "provision console node-1 --cluster a")
@@ -122,19 +128,6 @@ func TestSilenceIsExplainedOnceAfterThreeMinutes(t *testing.T) {
 		m.kernel = time.Hour
 		e := s.run(Request{Until: UntilMaintenance}, 7*time.Minute)
 		wantAllIn(t, e.Message, stages[stageInitramfs].message, hints[CauseKernelNeverCameUp], "upgrades.md#add-a-system-extension")
-	})
-}
-
-func TestAnArgumentThatHaltsTalosIsNamed(t *testing.T) {
-	t.Parallel()
-
-	withServer(t, boots.HaltArgument, redfishtest.Dell(), func(t *testing.T, s *sim, m *simServer) {
-		t.Helper()
-
-		m.kernel = time.Hour
-		s.options.Inventory.Nodes[0].KernelArgs += " " + boots.HaltArgument + "=1"
-
-		wantAllIn(t, s.run(Request{Until: UntilMaintenance}, 7*time.Minute).Message, boots.HaltArgument)
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -177,7 +176,5 @@ func (idn *identification) awaitTrial(ctx context.Context) error {
 // mayRunUnseen reports whether a machine that may be in use has loaded Talos. If it stays silent, it may
 // run its installation where this host cannot reach it, and another attempt would disturb it again.
 func (n *node) mayRunUnseen() bool {
-	record := n.snapshot()
-	loaded := stages[n.trace.observed().stage].rank >= stages[stageInitramfs].rank || bootKind(n.Node) == bmc.BootMedia && State(record.State).InFlight()
-	return record.MayBeInUse && !n.reinstall && loaded
+	return n.snapshot().MayBeInUse && !n.reinstall && n.mayHaveLoaded()
 }

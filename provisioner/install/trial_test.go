@@ -23,7 +23,7 @@ func TestI14OneMachineThatMayBeInUseIsTriedBeforeTheOthers(t *testing.T) {
 		touched  []string // in the order of their first power-off, as long as they go one at a time
 	}{
 		"a new rack":             {states: "[Maintenance Maintenance Maintenance Maintenance]", touched: []string{"a/node-3"}},
-		"the first is installed": {machines: [4]func(*machine){2: installed}, states: "[Held Held Failed Held]", touched: []string{"a/node-3"}},
+		"the first is installed": {machines: [4]func(*machine){2: installed}, states: "[Held Held Held Held]", touched: []string{"a/node-3"}},
 		"the first does not boot": {
 			machines: [4]func(*machine){2: dead}, states: "[Maintenance Maintenance Failed Maintenance]", touched: []string{"a/node-3", "a/node-4"},
 		},

@@ -47,7 +47,7 @@ func (idn *identification) awaitInterval(ctx context.Context) error {
 	if record.Attempts >= budgets.Attempts {
 		return failed(CauseBudget, "it was power cycled %d times in this run, which is its budget", record.Attempts)
 	}
-	wait := remaining(record.LastPowerOn, budgets.MinRebootInterval)
+	wait := n.untilReboot()
 	if wait <= 0 {
 		return nil
 	}

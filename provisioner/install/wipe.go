@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
@@ -14,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/commandline"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -24,7 +24,7 @@ import (
 // because it does not work for a machine whose API is silent or belongs to another cluster.
 
 // wipeArg lets Talos reset its system disk and reboot.
-const wipeArg = "talos.experimental.wipe=system"
+const wipeArg = commandline.WipeName + "=system"
 
 // wipeStep is how far the wipe is since the last power-on. The record of the node has what must
 // survive this process: when the node was told to wipe its disk.
@@ -131,7 +131,7 @@ func (nb *networkBoot) armAgain(ctx context.Context) (transition, error) {
 	return transition{}, ctx.Err()
 }
 
-// cameUpConfigured decides about a node that booted from the network but runs the installation on
+// cameUpConfigured decides about a node that is reinstalled, and runs the installation on
 // its disk. If it was told to wipe its disk, it did not, for example because its download failed.
 // Then it is wiped in the next attempt, if it has one left (I7).
 func (nb *networkBoot) cameUpConfigured() (transition, error) {
@@ -142,11 +142,11 @@ func (nb *networkBoot) cameUpConfigured() (transition, error) {
 	refusal := cannotWipe(n.Node)
 	n.noteInstallation()
 	switch {
-	case n.reinstall && refusal != nil:
+	case refusal != nil:
 		f := failed(CauseConfigured, "%s, which was not changed: %w", found, refusal.Err)
 		f.Hint = refusal.Hint
 		return transition{}, f
-	case !n.reinstall || record.ToldToWipe.IsZero():
+	case record.ToldToWipe.IsZero():
 		return transition{}, failed(CauseConfigured, found)
 	}
 	n.amend(func(r *store.Node) { r.ToldToWipe = time.Time{} })
@@ -181,7 +181,7 @@ func (n *node) diskNote() string {
 func cannotWipe(n inventory.Node) *Failure {
 	var why string
 	switch {
-	case n.Schematic != nil && slices.ContainsFunc(n.Schematic.Customization.ExtraKernelArgs, isWipe):
+	case n.Schematic != nil && slices.ContainsFunc(n.Schematic.Customization.ExtraKernelArgs, commandline.IsWipe):
 		why = "the extraKernelArgs of its schematic would wipe it at every boot: remove " + wipeArg
 	case n.SecureBoot:
 		why = "the signed image of secureBoot ignores " + wipeArg + ", which is needed to wipe it"
@@ -200,11 +200,7 @@ func cannotWipe(n inventory.Node) *Failure {
 	return f
 }
 
-// isWipe reports whether a kernel argument wipes a disk, with any value.
-func isWipe(arg string) bool {
-	name, _, _ := strings.Cut(wipeArg, "=")
-	return strings.HasPrefix(arg, name+"=")
-}
+func isWipe(arg string) bool { return commandline.IsWipe(arg) }
 
 // BegunReinstalls returns the nodes, as cluster/name, that an unfinished run was told to reinstall
 // and began to power cycle. A run that continues must name them too. The permissions of a backup have

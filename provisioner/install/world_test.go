@@ -122,6 +122,7 @@ type machine struct {
 	ready      bool
 	upSince    time.Time
 	onSince    time.Time
+	refusesIn  int // the cycle in which its kernel has a network, plus one
 	cycle      int // counts its power-ons
 	// armed means that its BMC has accepted the override since the machine was off.
 	armed bool
@@ -164,7 +165,10 @@ type machine struct {
 	installs               int
 	// otherSystem means that its disk has another system than Talos, and works that this runs.
 	otherSystem, works bool
-	cut                bool // the controller does not reach its Talos API
+	// bareTalos is the version of a Talos without a config on its disk. runsBare means that it has booted that.
+	bareTalos string
+	runsBare  bool
+	cut       bool // the controller does not reach its Talos API
 
 	permissions []permission
 	// stopped is how the program last stopped it, and told how it was told to wipe its disk.
@@ -185,6 +189,8 @@ type habits struct {
 	dead          bool          // it never sends a DHCP request
 	lag           time.Duration // maximum delay of its power
 	post          time.Duration // duration of its firmware
+	settles       time.Duration // how long its Talos has a network before its API listens
+	drops         bool          // a firewall hides that it refuses connections
 	hangs         float64       // probability that a boot hangs
 	faults        float64       // probability that a BMC request fails
 	frozen        string        // why nobody may touch it (I1, I2); empty for a good one

@@ -3,8 +3,12 @@ package install
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
+
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -103,6 +107,8 @@ func (w *world) boot(m *machine, cycle int, network bool) {
 	if m.works = m.otherSystem; m.configured {
 		m.leased = m.leased || m.system == nil // an installation has its address in its config
 		w.runInstallation(m, "")
+	} else if m.runsBare = m.bareTalos != ""; m.runsBare {
+		m.upNow()
 	}
 }
 
@@ -236,6 +242,19 @@ func (w *world) start(m *machine, cycle int, c *Controller, answer httpboot.Answ
 		w.mu.Unlock()
 		return
 	}
+	m.refusesIn, m.runsBare = cycle+1, false
+	if isInstalled := m.configured || m.bareTalos != ""; isInstalled && slices.Contains(strings.Fields(answer.Args), "talos.halt_if_installed=1") {
+		w.mu.Unlock()
+		w.halt(m, cycle)
+		return
+	}
+	if m.settles > 0 {
+		w.mu.Unlock()
+		if !w.pass(m, cycle, m.settles) {
+			return
+		}
+		w.mu.Lock()
+	}
 	if m.configured {
 		w.count("a boot over an installation")
 		w.runInstallation(m, inventoryVersion)
@@ -253,6 +272,16 @@ func (w *world) start(m *machine, cycle int, c *Controller, answer httpboot.Answ
 		m.ready, m.upSince = true, time.Now()
 		w.note(entry{what: didUp, m: m, since: time.Since(m.onSince)})
 	}
+}
+
+// halt is the task haltIfInstalled of Talos. It fails after BootTimeout, and then machined reboots.
+func (w *world) halt(m *machine, cycle int) {
+	if !w.pass(m, cycle, constants.BootTimeout) {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.resetItself(m)
 }
 
 // addressIn returns the address in the kernel argument ip=, or another if there is none.
@@ -287,6 +316,9 @@ func (w *world) Probe(ctx context.Context, host string) talos.Observation {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	m := w.at(host)
+	if m != nil && m.talos == nothing && m.refusesIn == m.cycle+1 && !m.drops {
+		return talos.Observation{Host: host, Err: syscall.ECONNREFUSED}
+	}
 	if m == nil || m.talos == nothing {
 		return talos.Observation{Host: host, Err: context.DeadlineExceeded}
 	}
@@ -296,6 +328,9 @@ func (w *world) Probe(ctx context.Context, host string) talos.Observation {
 	}
 	o := talos.Observation{
 		Host: host, State: talos.Maintenance, Version: inventoryVersion, Stage: "booting", Facts: m.talosFacts(),
+	}
+	if m.runsBare {
+		o.Version = m.bareTalos
 	}
 	if m.ready {
 		o.Stage, o.Ready = "maintenance", true

@@ -61,6 +61,8 @@ type Node struct {
 	SeenInMaintenance bool `json:"seenInMaintenance,omitempty"`
 	// MayBeInUse means that nothing has shown yet that the machine is unused, although the run works on it.
 	MayBeInUse bool `json:"mayBeInUse,omitempty"`
+	// OwnDisk is what this run has seen of the system on the machine's disk, or is empty.
+	OwnDisk OwnDisk `json:"ownDisk,omitempty"`
 	// OverrideLasts means that the BMC keeps the boot override for every boot, so that it must be
 	// removed.
 	OverrideLasts bool `json:"overrideLasts,omitempty"`
@@ -163,3 +165,13 @@ type Run struct {
 	// Approved is what the run may do. It is nil for a run of a version that stored none.
 	Approved *approval.Plan `json:"approved,omitempty"`
 }
+
+// OwnDisk is what a machine has shown when it ran from its own disk.
+type OwnDisk string
+
+const (
+	// DiskSilent means that no Talos has responded.
+	DiskSilent OwnDisk = "silent"
+	// DiskUnconfigured means that its Talos has no config.
+	DiskUnconfigured OwnDisk = "unconfigured"
+)

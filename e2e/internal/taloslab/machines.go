@@ -100,6 +100,9 @@ func (n *Node) runOn(ctx context.Context, m *fleet.Machine, booted fleet.Booted)
 	case slices.Contains(strings.Fields(booted.Cmdline), constants.KernelParamWipe+"=system"):
 		// Container mode lacks the phase wipeDisks, which ends with a reboot (v1alpha1_sequencer.go).
 		return true, errors.Join(n.wipe(), m.Disk.Wipe())
+	case n.Config() != nil && slices.Contains(strings.Fields(booted.Cmdline), constants.KernelParamHaltIfInstalled+"=1"):
+		<-ctx.Done() // it lacks the phase haltIfInstalled too
+		return false, nil
 	case !strings.Contains(" "+booted.Cmdline, " ip="):
 		b.address = booted.Leased
 		// The emulated firmware has used the lease with the bridge's MAC.

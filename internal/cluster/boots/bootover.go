@@ -17,8 +17,7 @@ import (
 
 // harmful are the kernel arguments with which such a boot would lose the node's data or would not come up.
 var harmful = []struct{ prefix, why string }{
-	{"talos.experimental.wipe=", "wipes its disk"},
-	{HaltArgument, "makes Talos halt if it finds an installation"},
+	{commandline.WipeName + "=", "wipes its disk"},
 	{constants.KernelParamConfig + "=", "gives it another config"},
 }
 
@@ -28,7 +27,10 @@ func CheckBootOver(n inventory.Node) error {
 		return errors.New("it has no bmc.address in the inventory")
 	}
 	if bootsHaltingISO(n) {
-		return fmt.Errorf("it boots from virtual media, and the ISO has %s, which makes Talos halt if it finds an installation", HaltArgument)
+		return fmt.Errorf("it boots from virtual media, and the ISO has %s, which makes Talos halt if it finds an installation", commandline.HaltName)
+	}
+	if HaltsIfInstalled(n) {
+		return fmt.Errorf("its kernel argument %s makes Talos halt if it finds an installation", commandline.HaltName)
 	}
 
 	args, err := n.BootCommandLine()
@@ -50,17 +52,18 @@ func CheckBootOver(n inventory.Node) error {
 	return nil
 }
 
-// HaltsIfInstalled reports whether the network boot of a node stops at a Talos on its disk (siderolabs/talos#9232).
+// HaltsIfInstalled reports whether the inventory or the image makes every network boot of a node stop at a Talos on its disk
+// (siderolabs/talos#9232).
 func HaltsIfInstalled(n inventory.Node) bool {
 	args, _ := n.BootCommandLine() // a plan refuses what cannot be built
 	all := slices.Concat(strings.Fields(args), listSchematicArguments(n))
 
-	return bootsHaltingISO(n) || slices.ContainsFunc(all, func(arg string) bool { return strings.HasPrefix(arg, HaltArgument) })
+	return bootsHaltingISO(n) || commandline.Halts(all)
 }
 
 // bootsHaltingISO is false if the schematic removes the argument.
 func bootsHaltingISO(n inventory.Node) bool {
-	return n.BMC.Boot == "virtual-media" && !slices.Contains(listSchematicArguments(n), "-"+HaltArgument)
+	return n.BMC.Boot == "virtual-media" && !slices.Contains(listSchematicArguments(n), "-"+commandline.HaltName)
 }
 
 func listSchematicArguments(n inventory.Node) []string {

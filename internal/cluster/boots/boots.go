@@ -11,9 +11,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// HaltArgument is built into every ISO of Talos (pkg/imager/imager.go).
-const HaltArgument = "talos.halt_if_installed"
-
 // Describe returns the boot that a node reports. content may be nil. Only the caller knows whether the firmware took part.
 func Describe(r talos.Running, content *schematic.Schematic) record.LastBoot {
 	b := record.LastBoot{ID: r.BootID, Version: r.Version, Source: findSource(r), Schematic: r.Schematic}
@@ -30,15 +27,26 @@ func Describe(r talos.Running, content *schematic.Schematic) record.LastBoot {
 	return b
 }
 
-// findSource goes by the arguments that only our boot script and an ISO have, because the installer passes neither on. Before
-// Talos 1.11, a node reports no command line, but does not respond before it has booted its disk either.
+// NotFromDisk describes a node for which RunsFromNetwork is true.
+const NotFromDisk = "it runs from a network boot, and its disk may have another Talos"
+
+// RunsFromNetwork reports whether an installed node runs a Talos from the network or a medium, which its next boot loses.
+func RunsFromNetwork(r talos.Running) bool {
+	source := findSource(r)
+
+	return r.SystemDisk != "" && (source == record.FromNetwork || source == record.FromMedia)
+}
+
+// findSource goes by the arguments that only our boot script and an ISO have, because the installer passes neither on.
 func findSource(r talos.Running) record.BootSource {
 	args := strings.Fields(r.Cmdline)
 
 	switch {
+	case slices.Contains(args, "BOOT_IMAGE=/A/vmlinuz"), slices.Contains(args, "BOOT_IMAGE=/B/vmlinuz"):
+		return record.FromDisk // GRUB says so, whatever machine.install.extraKernelArgs has
 	case slices.Contains(args, commandline.Initrd):
 		return record.FromNetwork
-	case slices.Contains(args, HaltArgument+"=1"):
+	case commandline.Halts(args): // it is built into every ISO (pkg/imager/imager.go)
 		return record.FromMedia
 	case r.SystemDisk != "":
 		return record.FromDisk

@@ -55,7 +55,7 @@ func TestAnISOOnlyBootsOverAnInstallationIfItsSchematicRemovesTheHalt(t *testing
 		t.Error("a plain ISO is accepted")
 	}
 
-	n.Schematic = withArguments("-" + boots.HaltArgument)
+	n.Schematic = withArguments("-talos.halt_if_installed")
 	if err := boots.CheckBootOver(n); err != nil {
 		t.Error(err)
 	}
