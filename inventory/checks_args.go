@@ -41,11 +41,11 @@ func argForOmni(arg string) *problem {
 }
 
 func argForWipe(arg string) *problem {
-	if !strings.HasPrefix(arg, "talos.experimental.wipe=") {
+	if !commandline.IsWipe(arg) {
 		return nil
 	}
 	return wrong(RuleWipe, "remove it, and use --reinstall to wipe a node",
-		"contains talos.experimental.wipe=, which makes Talos wipe the disk and reboot on every boot")
+		"contains %s", commandline.DescribeFatal([]string{arg}))
 }
 
 // argIsBootable refuses arguments that an iPXE script cannot contain.
@@ -96,8 +96,11 @@ func argConfig(arg string) *problem {
 	return nil
 }
 
-// schematicArgsFit checks the arguments that the schematic adds to the boot script.
+// schematicArgsFit checks the arguments that the schematic adds to the boot script, and to the image that an upgrade installs.
 func schematicArgsFit(n Node) Findings {
+	if fatal := commandline.DescribeFatal([]string{n.imageArgs()}); fatal != "" {
+		return n.report(RuleWipe, schematicPath, "remove it", "extraKernelArgs contains %s", fatal)
+	}
 	if p := checkKernelArgs(strings.Join(n.schematicArgs(), " ")); p != nil && n.Install {
 		return n.report(p.rule, schematicPath, p.hint, "extraKernelArgs %s", p.message)
 	}

@@ -178,7 +178,7 @@ var ruleInfos = []RuleInfo{
 	{RuleSpaces, Warning, "A serial has spaces around it, which are ignored."},
 	{RuleClearPassword, Error, "A password is written in the inventory."},
 	{RuleOmni, Error, "siderolink.api= in kernelArgs makes a node join Omni, so that it never exposes the maintenance API."},
-	{RuleWipe, Warning, "talos.experimental.wipe= in kernelArgs wipes the disk at every network boot, so that the node is never installed."},
+	{RuleWipe, Error, "talos.experimental.wipe= in kernelArgs or a schematic wipes the disk at every boot, and talos.halt_if_installed=1 in a schematic halts every boot."},
 	{RuleTalosConfig, Error, "talos.config= in kernelArgs has a form that Talos interprets differently than you would expect."},
 	{RuleUnbootable, Error, "A kernel argument cannot be passed on by the boot loader."},
 	{RuleMissingArgument, Error, "kernelArgs is missing an argument that this Talos version needs to boot on metal."},

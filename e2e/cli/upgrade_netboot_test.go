@@ -69,7 +69,7 @@ func TestUpgradeByABootFromTheNetworkKeepsDataOrIsRefused(t *testing.T) {
 	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}})
 	edit(t, s.Fleet, "nodes/_defaults.yaml", "slab_nomerge", "talos.experimental.wipe=system slab_nomerge")
 	r := s.command(append(withoutKubernetes, "--to", after, "--yes", "--method", "pxe", "--single-node")...)
-	r.says(t, exitRefused)
+	r.says(t, exitUsage)
 	if all := r.out + r.err; !strings.Contains(all, "talos.experimental.wipe") {
 		t.Errorf("the refusal does not say why:\n%s", all)
 	}

@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 
+	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -63,6 +64,9 @@ func (h *Node) compare(n member, seen talos.Running) {
 		h.drift("another machine has this address: %s", why)
 	}
 	h.differ("Talos", seen.Version, n.TalosVersion)
+	if boots.RunsFromNetwork(seen) {
+		h.drift("%s", boots.NotFromDisk)
+	}
 	if seen.Schematic != n.SchematicID {
 		h.differ("schematic", ShortSchematic(seen.Schematic), ShortSchematic(n.SchematicID))
 	}

@@ -25,7 +25,6 @@ type BootSettings struct {
 
 // BootSettings reads the kernel command line and META.
 func (a Admin) BootSettings(ctx context.Context, host string) (settings BootSettings, err error) {
-	const longestCmdline = 64 << 10
 	err = a.call(ctx, host, func(ctx context.Context, c *session) error {
 		cmdline, err := readFile(ctx, c, "/proc/cmdline", longestCmdline) // the resource KernelCmdline needs Talos 1.11
 		if err != nil {

@@ -19,13 +19,27 @@ var secretArgs = []string{constants.KernelParamConfig, constants.KernelParamSide
 var secretName = regexp.MustCompile(`(?i)token|secret|passw|key$`)
 
 // readCmdline returns the kernel command line without the values of secretArgs (I9). It returns "" if the
-// node does not report it, because no decision depends on it.
+// node does not report it.
 func readCmdline(ctx context.Context, c *session) string {
 	r, err := safe.StateGetByID[*runtime.KernelCmdline](ctx, c.COSI, runtime.KernelCmdlineID)
 	if err != nil {
 		return ""
 	}
 	return strings.Join(HideSecretArgs(strings.Fields(r.TypedSpec().Cmdline)), " ")
+}
+
+// longestCmdline limits what is read of /proc/cmdline.
+const longestCmdline = 64 << 10
+
+// readRunningCmdline is readCmdline for a configured node. Before Talos 1.11, only its file shows where it has booted from.
+func readRunningCmdline(ctx context.Context, c *session) string {
+	if line := readCmdline(ctx, c); line != "" {
+		return line
+	}
+
+	file, _ := readFile(ctx, c, "/proc/cmdline", longestCmdline) // it is empty after an error
+
+	return strings.Join(HideSecretArgs(strings.Fields(string(file))), " ")
 }
 
 // HideSecretArgs returns kernel arguments without the values that may hold a secret (I9).

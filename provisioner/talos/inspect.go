@@ -54,7 +54,7 @@ func (r *Running) read(ctx context.Context, c *session) error {
 	if err := r.readStatus(ctx, c); err != nil {
 		return callError(ctx, "reading the machine status", r.Host, err)
 	}
-	r.Reached, r.Cmdline = true, readCmdline(ctx, c)
+	r.Reached, r.Cmdline = true, readRunningCmdline(ctx, c)
 	var failed []error
 	for _, part := range []func(context.Context, *session) error{
 		func(ctx context.Context, c *session) (err error) {

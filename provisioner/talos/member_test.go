@@ -78,6 +78,9 @@ func (m *member) Read(r *machine.ReadRequest, stream machine.MachineService_Read
 		}
 		return stream.Send(&common.Data{Bytes: m.efiVariable})
 	}
+	if r.GetPath() == "/proc/cmdline" {
+		return nil
+	}
 	return stream.Send(&common.Data{Bytes: []byte("0b1c-boot\n")})
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/util/release"
 )
@@ -15,7 +16,8 @@ type nodeCheck func(p planner, m Machine, n *PlanNode) []Finding
 
 // nodeChecks are those of an upgrade of Talos.
 var nodeChecks = []nodeCheck{
-	checkPresence, checkPath, checkCompatibility, checkStops, checkSecureBoot, checkSchematic, checkImageArgs, checkConfig, checkAPI, chooseInstaller, checkUnbooted, checkNetBoot, checkKubernetesNode, checkConvergence, checkRepair,
+	checkPresence, checkPath, checkCompatibility, checkStops, checkSecureBoot, checkSchematic, checkImageArgs, checkFatalArgs, checkConfig,
+	checkAPI, chooseInstaller, noteNetworkBoot, checkUnbooted, checkNetBoot, checkKubernetesNode, checkConvergence, checkRepair,
 }
 
 // checkPresence checks that the node answers, belongs to this cluster, and is ready.
@@ -62,6 +64,8 @@ func checkPath(p planner, m Machine, n *PlanNode) []Finding {
 		return []Finding{Find(CodePathUnknown, m.Name, "%s to %s: %v", running, p.Target, err)}
 	case stops == nil && m.recovers:
 		stops = []Version{p.Target} // another version is its default
+	case stops == nil && boots.RunsFromNetwork(m.Running):
+		stops = []Version{p.Target} // nothing shows that its disk has it
 	case stops == nil && m.Schematic != "" && m.Schematic != m.Running.Schematic:
 		stops = []Version{p.Target} // the same version is installed again, with another schematic
 	}

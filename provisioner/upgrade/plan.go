@@ -132,7 +132,7 @@ func (p Plan) Differing() []string {
 	var names []string
 	for _, n := range p.Nodes {
 		newer := slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Code == CodeKubernetesDowngrade })
-		differs := n.Version != p.Target || newer || n.TargetSchematic != "" && n.TargetSchematic != n.Schematic && !n.SchematicUnknown()
+		differs := n.Version != p.Target || newer || n.runsFromNetwork() || n.TargetSchematic != "" && n.TargetSchematic != n.Schematic && !n.SchematicUnknown()
 		if p.Software.kind().Configures {
 			differs = len(n.Keys) > 0
 		} else if p.Software == SoftwareDefrag {
@@ -153,7 +153,7 @@ func (p Plan) ValuesOf(n PlanNode) (values []string, known bool) {
 	case kind.Configures:
 		values = strings.Fields(n.Values)
 	case kind.Versioned() && n.Version != (Version{}):
-		if n.Version != p.Target || len(n.Components) > 0 {
+		if n.Version != p.Target || len(n.Components) > 0 || n.runsFromNetwork() {
 			values = append(values, kinds.VersionValue(p.Target.String()))
 		}
 		if n.TargetSchematic != "" && n.TargetSchematic != n.Schematic {

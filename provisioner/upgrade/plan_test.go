@@ -80,6 +80,12 @@ var refusals = []struct {
 	{upgrade.CodeUnreachable, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { // home-operations/tuppr#410
 		s.Machines[3].Running = talos.Running{Role: upgrade.Worker, Err: errors.New("no route to host")}
 	}},
+	{upgrade.CodeKernelArgsFatal, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) {
+		s.Machines[3].Details.ExtraKernelArgs = []string{"talos.experimental.wipe=system"}
+	}},
+	{upgrade.CodeRunsFromNetwork, upgrade.ScopeNote, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) {
+		s.Machines[3].Running.Cmdline, s.Machines[3].Running.SystemDisk = "initrd=initramfs.xz", "/dev/sda"
+	}},
 	{upgrade.CodeFailing, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) {
 		s.Machines[3].Running.Failures = []talos.Failure{{Source: kubeletSpec, Attempts: 3}}
 	}},

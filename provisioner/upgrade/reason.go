@@ -80,6 +80,8 @@ const (
 	CodeSecureBootSwitch  Code = "secure-boot-switch"         // the node booted with Secure Boot and the inventory says that it does not, or the reverse
 	CodeSecureBootUnsure  Code = "secure-boot-unknown"        // the node does not report whether it booted with Secure Boot
 	CodeKernelArgs        Code = "kernel-args"                // the node is upgraded with the legacy API, because the lifecycle API drops `machine.install.extraKernelArgs`
+	CodeRunsFromNetwork   Code = "runs-from-network"          // the node runs a Talos from the network or a medium, and its disk may have another one
+	CodeKernelArgsFatal   Code = "kernel-args-fatal"          // a kernel argument would make the installed Talos wipe its disk, or halt, at every boot
 	CodeKernelArgsIgnored Code = "kernel-args-ignored"        // the schematic adds kernel arguments, but the node boots with GRUB, and its installer would not write them
 	CodeExtensionUnknown  Code = "extension-unknown"          // the Image Factory does not have an extension of the schematic for a version on the way
 	CodeKernelArgsDrop    Code = "kernel-args-dropped"        // `--api lifecycle` would drop `machine.install.extraKernelArgs` (siderolabs/talos#13967)
@@ -224,6 +226,8 @@ var reasons = map[Code]reason{
 	CodeSecureBootSwitch:  {ScopeNode, advice.Text("an upgrade cannot switch Secure Boot (siderolabs/talos#9245): fix secureBoot in the inventory, or reinstall the node")},
 	CodeSecureBootUnsure:  {ScopeNode, advice.Text("retry; if that does not help, check `talosctl get securitystate` of the node")},
 	CodeKernelArgs:        {ScopeNote, advice.Text("put the arguments into the schematic, because Talos will remove the legacy API")},
+	CodeRunsFromNetwork:   {ScopeNote, advice.Text("nothing: the upgrade installs Talos to its disk, and boots that")},
+	CodeKernelArgsFatal:   {ScopeRun, advice.Format("remove it from the schematic; or from machine.install.extraKernelArgs, and run %s", advice.ConfigApply.OnCluster())},
 	CodeKernelArgsIgnored: {ScopeRun, advice.Format("set machine.install.grubUseUKICmdline: true in a patch, and run %s before the upgrade", advice.ConfigApply.OnCluster())},
 	CodeExtensionUnknown:  {ScopeRun, advice.Text("correct its name in the schematic, or remove it")},
 	CodeKernelArgsDrop:    {ScopeNode, advice.Text("put the arguments into the schematic, or omit --api")},
