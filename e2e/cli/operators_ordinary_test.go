@@ -21,12 +21,11 @@ type ordinaryCluster struct {
 // ordinaryStates put no data at risk.
 func ordinaryStates() map[string]func(*ordinaryCluster) {
 	return map[string]func(*ordinaryCluster){
-		"an old crash keeps Ceph at HEALTH_WARN":  func(c *ordinaryCluster) { c.rook.Warnings["RECENT_CRASH"] = "1 daemons have recently crashed" },
-		"Ceph is behind with scrubbing":           func(c *ordinaryCluster) { c.rook.Warnings["PG_NOT_DEEP_SCRUBBED"] = "3 pgs not deep-scrubbed in time" },
-		"somebody has set noout":                  func(c *ordinaryCluster) { c.rook.Warnings["OSDMAP_FLAGS"] = "noout flag(s) set" },
-		"Rook manages its budgets":                func(c *ordinaryCluster) { c.rook.ManagePodBudgets = true },
-		"Rook keeps the budget of a removed host": func(c *ordinaryCluster) { c.rook.Forgotten = []string{"removed"} },
-		"a volume of Piraeus has a tie breaker":   func(c *ordinaryCluster) { c.piraeus.TieBreaker = "node-03" },
+		"an old crash keeps Ceph at HEALTH_WARN": func(c *ordinaryCluster) { c.rook.Warnings["RECENT_CRASH"] = "1 daemons have recently crashed" },
+		"Ceph is behind with scrubbing":          func(c *ordinaryCluster) { c.rook.Warnings["PG_NOT_DEEP_SCRUBBED"] = "3 pgs not deep-scrubbed in time" },
+		"somebody has set noout":                 func(c *ordinaryCluster) { c.rook.Warnings["OSDMAP_FLAGS"] = "noout flag(s) set" },
+		"Rook manages its budgets":               func(c *ordinaryCluster) { c.rook.ManagePodBudgets = true },
+		"a volume of Piraeus has a tie breaker":  func(c *ordinaryCluster) { c.piraeus.TieBreaker = "node-03" },
 		"a volume of Longhorn is detached": func(c *ordinaryCluster) {
 			c.volumes = append(c.volumes, standins.Volume{Name: "pvc-detached", Nodes: threeWorkers(), Detached: true})
 		},

@@ -88,6 +88,12 @@ func TestI27DegradedDataNeedsConsentAndIsStillAwaited(t *testing.T) {
 		}
 	})
 
+	site.test("but not for the budget of a host that Rook has lost", func(t *testing.T, s operatorSite) {
+		s.StartRook(t, standins.RookOptions{Nodes: threeWorkers(), ManagePodBudgets: true, Forgotten: []string{"removed"}})
+
+		s.provision("reboot", "--node", "node-[02-04]", "--dry-run").says(t, exitDone)
+	})
+
 	site.test("after a split brain", func(t *testing.T, s operatorSite) {
 		piraeus := s.StartPiraeus(t, standins.PiraeusOptions{Nodes: []string{"node-02", "node-03"}, TieBreaker: "node-04"})
 		piraeus.SplitBrain("node-03")
