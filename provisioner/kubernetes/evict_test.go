@@ -3,10 +3,14 @@ package kubernetes
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/talos-provision/provision/internal/cluster/operators"
+	"github.com/talos-provision/provision/internal/cluster/workloads"
 )
 
 func TestAFailedDrainSaysWhatKeepsATerminatingPod(t *testing.T) {
@@ -38,5 +42,33 @@ func TestAFailedDrainSaysWhatKeepsATerminatingPod(t *testing.T) {
 				t.Errorf("%s: %q lacks %q", name, blocker, want)
 			}
 		}
+	}
+}
+
+func TestAMigrationProlongsADrainForAsLongAsItsPartsLeave(t *testing.T) {
+	t.Parallel()
+	const timeout, jobTimeout = 5 * time.Minute, time.Hour
+
+	for name, tt := range map[string]struct {
+		countLeft func(minutes int) int
+		progress  time.Duration
+	}{
+		"nothing leaves":      {func(int) int { return 3 }, 0},
+		"two replicas leave":  {func(minutes int) int { return max(1, 3-minutes/50) }, 100 * time.Minute},
+		"one keeps returning": {func(minutes int) int { return 3 - minutes/50%2 }, 50 * time.Minute},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d, e := &drain{clock: workloads.StartDrainClock(timeout), jobTimeout: jobTimeout}, &eviction{}
+			began := time.Now()
+
+			for minutes := 0; minutes < 1000 && time.Now().Before(d.clock.Deadline()); minutes++ {
+				d.allowMigration(e, operators.Migration{Left: tt.countLeft(minutes)})
+				time.Sleep(time.Minute)
+			}
+
+			if idle := time.Since(began) - tt.progress; idle < jobTimeout || idle > jobTimeout+timeout {
+				t.Errorf("%s: the drain has ended %v after its last progress", name, idle)
+			}
+		})
 	}
 }
