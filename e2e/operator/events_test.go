@@ -39,6 +39,7 @@ const (
 	otherPatch    eventKind = "another patch instead"
 	swappedServer eventKind = "another server, without a word, for"
 	correctedDisk eventKind = "corrected installDisk of"
+	installNewer  eventKind = "installation with a newer version"
 	lateAPI       eventKind = "late Talos API of"
 )
 
@@ -107,6 +108,7 @@ var eventKinds = map[eventKind]kindOfEvent{
 	otherPatch:    {apply: replacePatch},
 	swappedServer: {apply: swapServerSilently},
 	correctedDisk: {apply: correctInstallDisk},
+	installNewer:  {startsJob: true, apply: installNewVersion},
 	lateAPI:       {apply: delayTalosAPI},
 }
 
@@ -135,6 +137,11 @@ const (
 
 func commitNewVersion(w *world, e event) {
 	w.changeCluster(e.variant, upgradeCommand, func() { w.repo.setVersion(goodVersion) })
+}
+
+// installNewVersion is an operator who takes the servers for new ones.
+func installNewVersion(w *world, _ event) {
+	w.changeCluster(false, installCommand, func() { w.repo.setVersion(goodVersion) })
 }
 
 func commitBadVersion(w *world, e event) {

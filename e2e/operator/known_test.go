@@ -6,6 +6,11 @@ import (
 
 // knownDays are stories that have gone wrong, and that the seeds draw too rarely.
 var knownDays = map[string]story{
+	"the state is lost while the cluster is off, and the inventory has a newer version": {events: []event{
+		{kind: siteOutage, until: atRest},
+		{kind: emptyState, until: atRest},
+		{kind: installNewer},
+	}},
 	"a freed server replaces a dead control plane": {hasDaemon: true, events: []event{
 		{kind: removeNode, nodes: []string{"node-05"}, until: atRest},
 		{kind: deadServer, nodes: []string{"node-02"}, variant: true},
