@@ -121,6 +121,23 @@ func TestI2AnInstallationOfAnotherClusterRunsAgainAndIsHeld(t *testing.T) {
 	})
 }
 
+func TestASignedImageThatCannotHaltIsEndedAtOnce(t *testing.T) {
+	t.Parallel()
+
+	offLab(t, []inventory.Node{nodeOf("a", 1)}, func(t *testing.T, l *lab) {
+		m := l.w.machines[0]
+		l.nodes[0].SecureBoot, m.signed = true, true
+		l.installOlder()
+
+		began := time.Now()
+		l.ends(l.open(), l.requestReady(), Ready, "", 1)
+
+		if took := time.Since(began); m.version != olderVersion || took > l.budgets.MinRebootInterval {
+			t.Errorf("it runs %s after %s", m.version, took)
+		}
+	})
+}
+
 func TestAnInstallationWithoutABMCComesBackWithoutASecondVisit(t *testing.T) {
 	t.Parallel()
 

@@ -190,6 +190,7 @@ type habits struct {
 	lag           time.Duration // maximum delay of its power
 	post          time.Duration // duration of its firmware
 	settles       time.Duration // how long its Talos has a network before its API listens
+	signed        bool          // its image takes no kernel arguments
 	drops         bool          // a firewall hides that it refuses connections
 	hangs         float64       // probability that a boot hangs
 	faults        float64       // probability that a BMC request fails

@@ -243,7 +243,7 @@ func (w *world) start(m *machine, cycle int, c *Controller, answer httpboot.Answ
 		return
 	}
 	m.refusesIn, m.runsBare = cycle+1, false
-	if isInstalled := m.configured || m.bareTalos != ""; isInstalled && slices.Contains(strings.Fields(answer.Args), "talos.halt_if_installed=1") {
+	if isInstalled := m.configured || m.bareTalos != ""; isInstalled && !m.signed && slices.Contains(strings.Fields(answer.Args), "talos.halt_if_installed=1") {
 		w.mu.Unlock()
 		w.halt(m, cycle)
 		return
