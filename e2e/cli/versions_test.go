@@ -101,7 +101,7 @@ func TestI12AVersionThatDoesNotFitTheClusterReachesNoNode(t *testing.T) {
 	if r := reinstall("node-04", "--dry-run"); strings.Contains(r.out+r.err, notCompared) {
 		t.Errorf("the control planes answer:\n%s%s", r.out, r.err)
 	}
-	for _, m := range s.Machines()[:3] {
+	for _, m := range s.Machines() { // a worker that still runs is held without its control planes
 		if err := m.PowerOff(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -44,6 +46,8 @@ type verdict struct {
 	// obstacles are the failed checks and the findings against the cluster's health. hints are the remedies of the latter.
 	obstacles []guard.Obstacle
 	hints     []string
+	// isGated means that a control plane is among them, which no flag for the drain waives.
+	isGated bool
 }
 
 // ask looks at the windows, and runs the checks if any nodes are given.
@@ -98,7 +102,10 @@ func (v verdict) failure(refusal *approval.Refusal) *Failure {
 	f := &Failure{Cause: CauseGuard, Err: refusal, Hint: guardHints[refusal.Code], Hold: true}
 	others := slices.Concat(v.Unhealthy, v.FailedChecks)
 	if refusal.Code == approval.CodeUnhealthy {
-		others, f.Hint = v.FailedChecks, strings.Join(append(slices.Clone(v.hints), f.Hint), "; ")
+		if v.isGated {
+			f.Hint = ""
+		}
+		others, f.Hint = v.FailedChecks, advice.JoinHints(append(slices.Clone(v.hints), f.Hint)...)
 	}
 	if refusal.Code != approval.CodeCheck && len(others) > 0 {
 		f.Err = fmt.Errorf("%w; %s", refusal, strings.Join(others, "; "))
@@ -168,9 +175,10 @@ func (sg *serviceGuards) ask(ctx context.Context, m *observation.Machine, action
 		return verdict{}, err
 	}
 	if sg.drained || time.Since(sg.checked) < checksLast {
-		return askGuards(ctx, g), nil
+		return sg.askGate(ctx, m, askGuards(ctx, g), g.Timeouts.Gate)
 	}
-	return askGuards(ctx, g, n.Name), ctx.Err()
+	v, err := sg.askGate(ctx, m, askGuards(ctx, g, n.Name), g.Timeouts.Gate)
+	return v, cmp.Or(ctx.Err(), err)
 }
 
 // passGuards waits until the cluster is healthy and the user's checks pass. Then it runs the hooks, and drains the node.

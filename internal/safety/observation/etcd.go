@@ -82,6 +82,17 @@ func refusing(m *Machine, peers []*Machine) (names []string) {
 	return names
 }
 
+// OtherControlPlanes returns the other members of a machine's cluster that are known to be control planes. A silent one counts unless
+// it was never installed and the cluster does not list it (I14). One that rejects the credentials does not.
+func (o *Observer) OtherControlPlanes(ctx context.Context, m *Machine) ([]*Machine, error) {
+	peers, err := o.peers(ctx, m)
+	return slices.DeleteFunc(peers, func(p *Machine) bool {
+		isMissing := p.System == Silent && (p.Known.InstalledInCluster() || p.Listed != No)
+		isMember := p.System == Configured || isMissing || p.System == Unproven && p.Running.Unanswered()
+		return p.Role != ControlPlane || !isMember
+	}), err
+}
+
 // peers returns the other machines of the cluster that are control planes, or may be.
 func (o *Observer) peers(ctx context.Context, m *Machine) ([]*Machine, error) {
 	roster := o.roster(ctx, m.Node)
