@@ -100,7 +100,7 @@ func (h *Host) Inventory(g source.Generation) install.Inventory {
 	configs := machineconfig.Source{Inventory: g.Folder, Registry: h.opts.Upgrades.Config.Registry}
 	return install.Inventory{
 		Nodes: g.Tree.Nodes, Folder: g.Folder, Configs: useRepositoryPaths(configs, g),
-		Access: NewAccesses(configs).admin, Guards: h.guards(g),
+		Access: NewAccesses(configs).admin, Guards: h.guards(g), Pods: h.pods(g),
 		NewestSnapshot: func(ctx context.Context, name string) (string, error) { return h.newestSnapshot(ctx, name, g) },
 	}
 }

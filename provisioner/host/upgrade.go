@@ -65,6 +65,13 @@ func (h *Host) guards(g source.Generation) reinstall.Source {
 	})
 }
 
+// pods returns the value for install.Inventory.Pods.
+func (h *Host) pods(g source.Generation) func(context.Context, string) (install.Pods, error) {
+	return func(ctx context.Context, name string) (install.Pods, error) {
+		return cluster.ConnectPods(ctx, h.clusterOptions(web.UpgradeRequest{Cluster: name}, g, nil, nil))
+	}
+}
+
 // clusterOptions are for everything that changes a running cluster.
 func (h *Host) clusterOptions(r web.UpgradeRequest, g source.Generation, c *install.Controller, publish func(store.Event)) cluster.Options {
 	u := h.opts.Upgrades

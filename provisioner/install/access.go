@@ -79,4 +79,5 @@ func (a noAccess) EtcdRemove(context.Context, string, uint64) error          { r
 func (a noAccess) Disks(context.Context, string) ([]talos.Disk, error)       { return nil, a.err }
 func (a noAccess) LastWords(context.Context, string) (string, error)         { return "", a.err }
 func (a noAccess) KernelLog(context.Context, string) ([]string, error)       { return nil, a.err }
+func (a noAccess) SandboxImage(context.Context, string) (string, error)      { return "", a.err }
 func (a noAccess) Bootstrap(context.Context, string) error                   { return a.err }

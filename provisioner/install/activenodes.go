@@ -26,10 +26,15 @@ type activeNodes struct {
 	sources map[netip.Addr]*node
 	// etcdTurns has a semaphore for each cluster. It lets one control plane leave etcd at a time.
 	etcdTurns map[string]*semaphore.Weighted
+	// pods has the connection of each cluster's newest run.
+	pods map[string]*podsOfRun
 }
 
 func newActiveNodes(fleet *observation.Fleet) *activeNodes {
-	return &activeNodes{fleet: fleet, nodes: map[string]*node{}, sources: map[netip.Addr]*node{}, etcdTurns: map[string]*semaphore.Weighted{}}
+	return &activeNodes{
+		fleet: fleet, nodes: map[string]*node{}, sources: map[netip.Addr]*node{},
+		etcdTurns: map[string]*semaphore.Weighted{}, pods: map[string]*podsOfRun{},
+	}
 }
 
 // register makes nodes known to the boot services. If another run works on one of them, it

@@ -73,6 +73,8 @@ type Admin interface {
 	// EtcdRemove asks the etcd member on a host to remove another member permanently.
 	EtcdRemove(ctx context.Context, host string, member uint64) error
 	Bootstrap(ctx context.Context, host string) error
+	// SandboxImage returns the image with which the node starts every pod.
+	SandboxImage(ctx context.Context, host string) (string, error)
 }
 
 // Configs makes the machine config of a node. The result is false if the node has none.
@@ -96,6 +98,8 @@ type Inventory struct {
 	// Guards returns what protects the working nodes of a cluster. Package host sets it. It is nil in all generations, or
 	// in none. Then nothing delays a reinstallation.
 	Guards reinstall.Source
+	// Pods reaches the Kubernetes API of a cluster. If it is nil, or returns errors.ErrUnsupported, no node has to start a pod.
+	Pods func(ctx context.Context, cluster string) (Pods, error)
 	// NewestSnapshot returns the location of an etcd backup that may be a cluster's, or "". It may be nil.
 	NewestSnapshot func(ctx context.Context, cluster string) (string, error)
 }

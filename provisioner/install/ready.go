@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/machinestatus"
+	health "github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -21,8 +24,10 @@ type join struct {
 	etcd      *etcdBootstrap
 	manifests *manifestSync
 
-	// obstacle says why the node was not Ready when it was last asked.
+	// obstacle says why the node was not Ready when it was last asked. ailments are the findings of the verdict then.
 	obstacle string
+	ailments []health.Finding
+	pod      firstPod
 	// began is when this process has started to wait. Without one, nobody bootstraps etcd.
 	began time.Time
 }
@@ -88,7 +93,7 @@ func (jn *join) lookReady(ctx context.Context) (transition, error) {
 		if n.defaultGoal && jn.awaitsNetwork(running) {
 			return transition{State: Installed, Step: stepNoNetwork, Message: fmt.Sprintf("runs as %s in Kubernetes, which has no CNI, as set in the machine configs: install the CNI now, with the kubeconfig of %s", running.Kubernetes.Name, advice.Kubeconfig.Of(n.Cluster).Inline())}, nil
 		}
-		if jn.obstacle = notReady(running); jn.obstacle != "" {
+		if jn.obstacle = jn.findObstacle(ctx, host, running); jn.obstacle != "" {
 			if err := jn.tellCauses(ctx); err != nil {
 				return transition{}, err
 			}
@@ -102,14 +107,53 @@ func (jn *join) lookReady(ctx context.Context) (transition, error) {
 		if len(jn.waiting.failures) > 0 { // such as a manifest that Talos cannot read
 			message += ", but " + jn.waiting.failureText() + "; see " + advice.Health.Of(n.Cluster).Inline()
 		}
+		if jn.pod.unverified != "" {
+			message += "; it is not verified that it starts pods: " + jn.pod.unverified
+		}
 		return transition{State: Ready, Message: message}, nil
 	}
+	jn.ailments = nil
 	jn.waiting.nodeNotReady = false
 	jn.obstacle = "its Talos API does not respond"
 	return transition{}, jn.waiting.tell(jn.obstacle)
 }
 
-// notReady says why a running node is not Ready yet, or returns "".
+// findObstacle says why a node that responds is not Ready yet, or returns "".
+func (jn *join) findObstacle(ctx context.Context, host string, running talos.Running) string {
+	jn.ailments = findAilments(jn.node.Node, running)
+	if obstacle := cmp.Or(notReady(running), describeFindings(jn.ailments)); obstacle != "" {
+		return obstacle
+	}
+	return jn.startPod(ctx, host, running)
+}
+
+// findAilments returns what the cluster's verdict has against a node (I23). Talos calls it ready before its static pods have a status.
+func findAilments(n inventory.Node, r talos.Running) []health.Finding {
+	return health.Node{Name: n.Name, Talos: health.AcceptFailures(n, r)}.Ailments(n.Cluster)
+}
+
+func describeFindings(found []health.Finding) string {
+	texts := make([]string, 0, len(found))
+	for _, f := range found {
+		texts = append(texts, f.Text)
+	}
+	return strings.Join(texts, "; ")
+}
+
+// describeUnready says why a plan waits for an installed node, or returns "". The ailments of one that has been Ready are left to
+// the diagnosis.
+func describeUnready(m *observation.Machine) string {
+	text := notReady(m.Running)
+	if text != "" || installingOn(m.Known) == nil {
+		return text
+	}
+	if text = describeFindings(findAilments(m.Node, m.Running)); text == "" && Cause(m.Record.Cause) == CauseNotReady {
+		return "it has not been seen Ready yet" // only a run starts a pod
+	}
+	return text
+}
+
+// notReady says why Talos itself does not call a running node ready, or returns "".
 func notReady(r talos.Running) string {
 	switch {
 	case r.Stage != "running" || !r.Ready:
@@ -179,11 +223,17 @@ func (jn *join) readyFailed(ctx context.Context) (transition, error) {
 	case len(jn.waiting.failures) > 0:
 		failure.Hint = "fix the machine config for the error that Talos reports; " + talosctl("logs", "controller-runtime") +
 			" has the whole log; retry to continue waiting"
+	case !jn.waiting.unregistered && slices.ContainsFunc(jn.ailments, isAboutStaticPod):
+		failure.Hint = health.RepairHint.For(advice.Subject{Cluster: n.Cluster, Node: n.Name}) + "; retry to continue waiting"
+	case jn.pod.failsOn != nil && len(jn.ailments) == 0:
+		failure.Hint = "check its CNI and its pod CIDR with " + advice.Health.Of(n.Cluster).Inline() + "; after a correction, " +
+			advice.Install.Of(n.Cluster).Inline() + " continues"
 	case jn.waiting.unregistered:
 		failure.Hint = "it has not registered with Kubernetes: check that it can pull " + cmp.Or(n.config.Images()[talos.Kubelet], "the kubelet") +
 			", its time servers, the cluster's endpoint and the flags of the API server; " +
 			talosctl("logs", "controller-runtime") + " has Talos' errors; after a correction, " +
 			advice.Install.Of(n.Cluster).Inline() + " continues"
+	case !jn.waiting.nodeNotReady && len(jn.ailments) > 0: // no CNI is missing
 	case !n.env.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
 		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see " + advice.Bootstrap.Of(n.Cluster).With("--dry-run").Inline() + ", check the CNI's pods and retry"
 	case !n.env.bringsNetwork(n.Cluster):
@@ -193,6 +243,8 @@ func (jn *join) readyFailed(ctx context.Context) (transition, error) {
 	}
 	return transition{}, failure
 }
+
+func isAboutStaticPod(f health.Finding) bool { return health.IsAboutStaticPod(f.Code, f.Subject) }
 
 // explainStall names only what Talos has named, because the unmet conditions follow from that.
 func (jn *join) explainStall(timeout time.Duration) *Failure {

@@ -57,6 +57,7 @@ func newSim(t *testing.T, size int, profile redfishtest.Profile) *sim {
 			return pool.Dial(ctx, bmc.Config{Address: "http://" + n.BMC.Address, Username: redfishtest.DefaultUsername, Password: redfishtest.DefaultPassword})
 		},
 	}
+	s.options.Inventory.Pods = func(context.Context, string) (Pods, error) { return s, nil }
 	for i := 1; i <= size; i++ {
 		s.add(i, profile)
 	}

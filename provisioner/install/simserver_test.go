@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
+	"github.com/talos-provision/provision/internal/cluster/systempods"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -21,6 +23,7 @@ const (
 	simDownload = 15 * time.Second // from DHCP to the end of the initramfs
 	simInstall  = 90 * time.Second
 	simJoin     = time.Minute     // until Ready, when the node is installed and etcd runs
+	simPod      = 3 * time.Second // until a probe pod runs; the limit of a fleet does not allow for it
 	simNoRoute  = 3 * time.Second // until Linux gives up on an address without an answer to ARP
 )
 
@@ -187,4 +190,12 @@ func (s *sim) Inspect(ctx context.Context, host string) talos.Running {
 		r.Stage, r.Ready, r.Kubernetes = "running", true, talos.Node{Registered: true, Ready: true}
 	}
 	return r
+}
+
+func (*sim) SandboxImage(context.Context, string) (string, error) { return "pause", nil }
+
+func (*sim) RunProbePod(ctx context.Context, _ podprobe.Pod) error { return clock.Sleep(ctx, simPod) }
+
+func (*sim) FindNetworkFaults(context.Context, map[string]bool) ([]*systempods.Fault, error) {
+	return nil, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -260,20 +261,31 @@ func (env *environment) reachAPI(ctx context.Context, observer *observation.Obse
 // kubeconfig asks the nodes that may be control planes for an administrator's kubeconfig. It is never stored (I9).
 func (env *environment) kubeconfig(ctx context.Context, observer *observation.Observer, cluster string) ([]byte, error) {
 	failure := errors.New("the inventory has no control plane with a known address and a talosconfig or secretsBundle")
-	for _, n := range env.current().of(cluster) {
-		source, err := env.access(n)
-		if config, has, _ := env.configOf(n); err != nil || source == nil || has && !config.ControlPlane() {
-			continue
+	for n, host := range env.controlPlaneHosts(ctx, observer, cluster) {
+		kubeconfig, err := env.adminOf(n).Kubeconfig(ctx, host)
+		if err == nil {
+			return kubeconfig, nil
 		}
-		for _, host := range env.hostsOf(ctx, observer, n) {
-			kubeconfig, err := adaptAdmin(source).Kubeconfig(ctx, host)
-			if err == nil {
-				return kubeconfig, nil
-			}
-			failure = fmt.Errorf("%s: %w", n.Name, err)
-		}
+		failure = fmt.Errorf("%s: %w", n.Name, err)
 	}
 	return nil, failure
+}
+
+// controlPlaneHosts yields the addresses of the nodes that may be control planes, and for which there are credentials.
+func (env *environment) controlPlaneHosts(ctx context.Context, observer *observation.Observer, cluster string) iter.Seq2[inventory.Node, string] {
+	return func(yield func(inventory.Node, string) bool) {
+		for _, n := range env.current().of(cluster) {
+			source, err := env.access(n)
+			if config, has, _ := env.configOf(n); err != nil || source == nil || has && !config.ControlPlane() {
+				continue
+			}
+			for _, host := range env.hostsOf(ctx, observer, n) {
+				if !yield(n, host) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // hostsOf returns the addresses at which a node may run with its config, whether a run works on it or not.

@@ -83,11 +83,11 @@ func (w *waiting) withCrashes(reason string) string {
 	return strings.Join(slices.DeleteFunc([]string{reason, w.stall.Describe(), w.crashText(), w.failureText()}, func(text string) bool { return text == "" }), "; ")
 }
 
-// readCauses returns the last errors of the node's static pods or kubelet, which Talos' own status lacks, or "".
+// readCauses returns the last errors of the node's static pods, kubelet or CNI, which Talos' own status lacks, or "".
 func (jn *join) readCauses(ctx context.Context) string {
 	jn.waiting.causesRead = time.Now()
 	causes, _ := jn.node.admin.FailureCauses(ctx, jn.node.host()) // the wait is reported without them
-	return strings.Join(causes, "; ")
+	return strings.Join(append(causes, jn.readNetworkFaults(ctx)...), "; ")
 }
 
 // tellCauses explains a long wait. A node that starts well logs errors too, and so does one that waits for the bootstrap.

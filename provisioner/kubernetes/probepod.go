@@ -136,9 +136,9 @@ func describeCreation(err error) error {
 	case err == nil:
 		return nil
 	case errors.As(err, new(*apierrors.StatusError)):
-		return &podprobe.Error{Problem: "the API server refuses the probe pod", Message: err.Error()}
+		return &podprobe.Error{Problem: "the API server refuses the probe pod", Message: err.Error(), NotCreated: true}
 	}
-	return &podprobe.Error{Problem: "the API server does not respond", Message: err.Error()}
+	return &podprobe.Error{Problem: "the API server does not respond", Message: err.Error(), NotCreated: true}
 }
 
 // awaitProbePod returns at the first failure, because a new pod tries again sooner than the kubelet's backoff.

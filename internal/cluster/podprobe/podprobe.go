@@ -1,4 +1,4 @@
-// Package podprobe has what a rollout and its Kubernetes client exchange to find out whether a node runs pods.
+// Package podprobe has what a job and its Kubernetes client exchange to find out whether a node runs pods.
 package podprobe
 
 import (
@@ -47,6 +47,8 @@ type Error struct {
 	Problem string
 	// Message is in the words of Kubernetes. It may quote the machine config, so Error leaves it out (I9).
 	Message string
+	// NotCreated means that the API server has refused the pod or has not responded, which says nothing about the node.
+	NotCreated bool
 }
 
 func (e *Error) Error() string { return e.Problem }

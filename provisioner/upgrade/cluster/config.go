@@ -32,7 +32,7 @@ type Config struct {
 	VerifyTimeout time.Duration `yaml:"verifyTimeout"`
 	// TryTimeout is the try mode timeout, after which a node rolls back its machine config.
 	TryTimeout time.Duration `yaml:"tryTimeout"`
-	// NoProbePod turns off the pod that a rollout starts on each node before and after its change.
+	// NoProbePod turns off the pod that a rollout starts on each node before and after its change, and an installation at its end.
 	NoProbePod bool `yaml:"noProbePod"`
 	// NoWorkloadWait lets the next node begin although a workload has fewer Ready pods than before.
 	NoWorkloadWait bool `yaml:"noWorkloadWait"`
