@@ -135,6 +135,14 @@ func TestI21ANodeIsNotReadyUntilItHasStartedAPod(t *testing.T) {
 		s.podError = &podprobe.Error{Problem: "the kubelet has not started the probe pod", Message: noSubnet}
 
 		wantNeverReady(t, s.install(Request{}), noSubnet, noPodCIDR)
+
+		s.members = map[string]bool{s.servers[0].ip.String(): true}
+		wantNeverReady(t, s.install(Request{}), noSubnet, noPodCIDR)
+
+		s.podError = nil
+		if n := s.install(Request{}); State(n.State) != Ready || len(s.told("powering on")) != 1 {
+			t.Errorf("after the repair it is %s, with %d power-ons", n.State, len(s.told("powering on")))
+		}
 	})
 }
 

@@ -313,9 +313,9 @@ func (pl *planner) judgeConfigured(p PlanNode, m *observation.Machine) PlanNode 
 	case ours && p.Until.needsAccess() && (!stageInstalled[running.Stage] || !running.Install.Done()):
 		p.state = Configured
 		return p.decide(ActionFollow, fmt.Sprintf("has this cluster's config and is in stage %q at %s", running.Stage, p.host))
-	case ours && p.Until == UntilReady && notReady(running) != "":
+	case ours && p.Until == UntilReady && describeUnready(m) != "":
 		p.state = pl.stateOnDisk(m)
-		return p.decide(ActionFollow, "is installed at "+p.host+"; "+notReady(running))
+		return p.decide(ActionFollow, "is installed at "+p.host+"; "+describeUnready(m))
 	case ours && n.TalosVersion != "" && running.Version != n.TalosVersion:
 		return p.decide(ActionSkip, describeOtherVersion(running.Version, n))
 	case ours && p.Until.needsAccess():

@@ -282,6 +282,7 @@ func (pl *planner) makePlan(ctx context.Context, request Request) (Plan, error) 
 	adviseOnOutdatedSecrets(&plan, observed)
 	pl.judgeCorrections(ctx, &plan, known)
 	pl.judgeJoining(ctx, &plan, known)
+	pl.judgeGate(ctx, &plan, known)
 	pl.judgeGuards(ctx, &plan, known)
 	if plan.cluster, err = pl.env.registry().Identify(request.Cluster); err != nil {
 		return Plan{}, err
