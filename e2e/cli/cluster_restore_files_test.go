@@ -109,7 +109,7 @@ func TestI16RemovalAndReinstallationNameHostPathData(t *testing.T) {
 			t.Fatal(err)
 		}
 		command = append(command, "--cluster", "prod")
-		if r := s.provision(append(command, "--yes")...); r.status == exitDone || !strings.Contains(r.out+r.err, "--wipe-volumes '"+directory+"'") || len(disk.State().HostFiles) != 2 {
+		if r := s.provision(append(command, "--yes")...); r.status == exitDone || !strings.Contains(r.out+r.err, "--wipe-volumes "+directory) || len(disk.State().HostFiles) != 2 {
 			t.Errorf("%q without consent: %+v", command, r)
 		}
 		command = append(command, "--wipe-volumes", directory)

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/e2e/internal/standins"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -100,10 +101,23 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 		for _, command := range []string{"remove node-03 --dry-run", "plan --node node-03 --reinstall node-03"} {
 			plan := s.provision(strings.Fields(command)...).out
 			namesBoth := strings.Contains(plan, "pvc-alone") && strings.Contains(plan, "quorum/data-member-1")
-			if !namesBoth || strings.Contains(plan, "volume pvc-three") || strings.Contains(plan, "data-member-0") {
+			if !namesBoth || strings.Contains(plan, "pvc-three") || strings.Contains(plan, "data-member-0") {
 				t.Errorf("%s must name the two volumes that only node-03 has:\n%s", command, plan)
 			}
 		}
+	})
+
+	site.test("a rolling reinstallation takes all replicas of a detached volume", func(t *testing.T, s operatorSite) {
+		s.StartLonghorn(t, threeWorkers(),
+			standins.Volume{Name: "pvc-attached", Nodes: threeWorkers()},
+			standins.Volume{Name: "pvc-detached", Nodes: threeWorkers(), Detached: true})
+		s.awaitBudgets()
+
+		const two = "node-[02-03]"
+		all := []string{"--node", workers, "--reinstall", workers}
+		wantPlan(t, planned(t, s.Fleet, "prod", "--node", two, "--reinstall", two), install.ActionInstall, "")
+		wantPlan(t, planned(t, s.Fleet, "prod", all...), install.ActionHold, install.CauseVolumes)
+		wantPlan(t, planned(t, s.Fleet, "prod", append(all, "--wipe-volumes", "longhorn-clients/pvc-detached")...), install.ActionInstall, "")
 	})
 
 	site.test("a budget needs every pod of a Deployment", func(t *testing.T, s operatorSite) {

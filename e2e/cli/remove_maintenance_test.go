@@ -108,7 +108,7 @@ func TestI16AResetRefusesWhatItCannotKeep(t *testing.T) {
 		}
 	}})
 	s.toMaintenance("node-01").says(t, exitRefused, "single-node")
-	s.toMaintenance("node-02").says(t, exitRefused, "--wipe-volumes 'cache,sealed'")
+	s.toMaintenance("node-02").says(t, exitRefused, "--wipe-volumes cache,sealed")
 	s.remove("node-02", "--to-maintenance", "--yes", "--wipe-volumes", "cache,sealed").says(t, exitRefused, "static-address", "--accept-dhcp")
 	s.toMaintenance("node-03").says(t, exitRefused, "no-maintenance", "talos.config")
 	s.toMaintenance("node-02", "--dead").says(t, exitUsage)

@@ -35,7 +35,7 @@ func partitions(m *fleet.Machine) map[string]string {
 func TestI16ARemovalNamesEveryDiskAndNeedsConsentForAUsersVolume(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, Adjust: smallBootDisk, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}})
-	s.remove("node-02", "--yes").says(t, exitRefused, "all of /dev/vda", "all of /dev/vdb, with EPHEMERAL, archive", "--wipe-volumes 'archive'")
+	s.remove("node-02", "--yes").says(t, exitRefused, "all of /dev/vda", "all of /dev/vdb, with EPHEMERAL, archive", "--wipe-volumes archive")
 	s.remove("node-02", "--yes", "--wipe-volumes", "another").says(t, exitRefused, "archive on /dev/vdb")
 	s.wantHarmed()
 	s.remove("node-02", "--yes", "--wipe-volumes", "archive").says(t, exitDone)
@@ -152,7 +152,7 @@ func TestI16AWipeNeedsConsentForVolumesThatAreLostWithTheSystemDisk(t *testing.T
 	named := []string{"--node", "node-02", "--reinstall", "node-02", "--wipe-volumes"}
 	for _, one := range []string{"cache", "vault"} {
 		wantPlan(t, planned(t, s.Fleet, "prod", append(named, one)...), install.ActionHold, install.CauseVolumes)
-		s.remove("node-02", "--yes", "--wipe-volumes", one).says(t, exitRefused, "--wipe-volumes 'cache,vault'")
+		s.remove("node-02", "--yes", "--wipe-volumes", one).says(t, exitRefused, "--wipe-volumes cache,vault")
 	}
 	s.wantHarmed()
 

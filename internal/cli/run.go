@@ -37,7 +37,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 	return c
 }
 
-const wipeVolumesUsage = "user volumes and hostPath directories that may be LOST, by the names that the plan shows: archive,/var/lib/longhorn"
+const wipeVolumesUsage = "volumes, directories and claims that may be LOST, by the names that the plan shows: archive,/var/lib/longhorn,shop/orders"
 
 // runFlags adds the flags that only a run has.
 func (a *app) runFlags(cmd *cobra.Command) {

@@ -48,7 +48,7 @@ safety; 130 interrupted.`,
 	p := c.Flags()
 	p.StringSliceVar(&r.Disks, "disk", nil, "serial, WWID or path of a whole disk; repeat it for several")
 	p.StringVar(&r.Method, "method", "fast", "fast or zeroes")
-	p.StringVar(&r.WipeVolumes, "wipe-volumes", "", "user volumes on these disks that may be lost, comma-separated")
+	p.StringVar(&r.WipeVolumes, "wipe-volumes", "", "user volumes and claims on these disks that may be lost, comma-separated")
 	p.BoolVar(&r.Reboot, "reboot", false, "drain and reboot the node if Talos cannot release a disk otherwise")
 	p.BoolVar(&r.SkipChecks, "skip-checks", false, "do not run upgrade.checks, such as one on Ceph that fails until this disk is back")
 	reboot.shareFlags(c, []string{

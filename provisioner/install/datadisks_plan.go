@@ -89,6 +89,11 @@ func (pl *planner) selectDataDisks(ctx context.Context, p PlanNode, observed *ob
 		}
 		return p.refuseData(f)
 	}
+	for _, text := range preflight.DescribeData(m, action, consent) {
+		if !slices.Contains(p.Destroys, text) {
+			p.Destroys = append(p.Destroys, text)
+		}
+	}
 	p.Warnings = append(p.Warnings, consent.Data.Warnings(m)...)
 	return pl.withDataWipe(p, consent.Data, request)
 }
@@ -142,12 +147,18 @@ func viaMaintenance(n inventory.Node, request Request, reason error) *Failure {
 	return &Failure{Cause: CauseVolumes, Err: reason, Hold: true, Hint: fmt.Sprintf("first run `%s`; then repeat this command, or use `provision wipe`", reinstallCommand(n, request))}
 }
 
-// reinstallCommand returns the command that reinstalls one node with the goal and the wipes of a request.
+// reinstallCommand returns the command that reinstalls one node with the goal, the wipes and the risks of a request.
 func reinstallCommand(n inventory.Node, r Request) string {
 	command := advice.Install.Of(n.Cluster, n.Name).With("--reinstall", n.Name).WithValue("--until", string(r.Until))
 	command = command.WithValue("--wipe-volumes", strings.Join(slices.Sorted(slices.Values(r.WipeVolumes)), ","))
 	if r.WipeDataDisks != "" {
 		command = command.With("--wipe-data-disks=" + string(r.WipeDataDisks))
+	}
+	for _, risk := range r.accepted() {
+		command = command.With("--" + string(risk))
+	}
+	if r.AcceptDegradedStorage {
+		command = command.With("--accept-degraded-storage")
 	}
 	return command.String()
 }

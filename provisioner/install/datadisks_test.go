@@ -170,7 +170,7 @@ func TestI12ANodeWhoseDataDisksCannotBeWipedIsNotTouched(t *testing.T) {
 		"it fetches a config":  {func(_ *dataLab, c *Controller, _ *Request) { c.env.opts.Delivery = DeliverByURL }, command + "maintenance`"},
 		"its Talos is too old": {func(_ *dataLab, _ *Controller, r *Request) { r.Selected[0].TalosVersion = "v1.10.7" }, "provision wipe"},
 		"Ceph needs zeroes":    {func(d *dataLab, _ *Controller, _ *Request) { d.first.format = "bluestore" }, command + "configured --wipe-data-disks=zeroes"},
-		"a user volume":        {func(d *dataLab, _ *Controller, _ *Request) { d.of.addVolume(secondDisk, "archive", talos.UserVolume) }, "--wipe-volumes 'archive'"},
+		"a user volume":        {func(d *dataLab, _ *Controller, _ *Request) { d.of.addVolume(secondDisk, "archive", talos.UserVolume) }, "--wipe-volumes archive"},
 		"a disk is replaced during the drain": {
 			func(d *dataLab, _ *Controller, _ *Request) { d.at("pulling its installer", d.replaceFirst) }, command + "configured --wipe-data-disks=fast",
 		},

@@ -59,7 +59,7 @@ const (
 	CauseHeld              Cause = "held by a person"              // someone has put the node on hold; `provision hold` shows who and why
 	CauseTooManyFailures   Cause = "too many failures"             // the job reached `--max-failures` before this node was powered on. It was not touched
 	CauseInUse             Cause = "may be in use"                 // the machine is on, unreachable and unknown. Either the job is automatic, or the canary did not come up in maintenance mode. It was not touched
-	CauseVolumes           Cause = "volumes"                       // a wipe would destroy a user volume, or a new installation would reuse an old system volume. For the latter, name the node with `--reinstall`
+	CauseVolumes           Cause = "volumes"                       // a wipe would destroy data that `--wipe-volumes` does not name, or a new installation would reuse an old system volume. For the latter, name the node with `--reinstall`
 	CauseInstaller         Cause = "installer image"               // the node was to be reinstalled, and cannot pull its installer
 	CauseWorkloads         Cause = "workload not ready"            // the node is reinstalled and Ready, but a workload that had a Ready pod there has fewer than before
 	CauseGuard             Cause = "cluster guard"                 // a node in service was not reinstalled, because of a maintenance window, the cluster's health, a check, a hook, its drain or `maxUnavailable`

@@ -137,7 +137,7 @@ func (p *Plan) noteStorage(ctx context.Context, storage guard.Storage, accepted 
 		accepted = p.degraded
 	}
 
-	for _, f := range upgrade.StorageFindings(storage.JudgeWipe(ctx, now, accepted, drained), p.Resumes != "") {
+	for _, f := range upgrade.StorageFindings(storage.Judge(ctx, now, accepted, drained), p.Resumes != "") {
 		for i := range standings {
 			isFirstNote := f.Blocks == upgrade.ScopeNote && i == 0
 			isHeld := f.Blocks != upgrade.ScopeNote && standings[i].Node != ""

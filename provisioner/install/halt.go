@@ -24,7 +24,7 @@ const (
 
 // mustHalt reports whether the node's network boot must not start an installation that it finds.
 func (n *node) mustHalt() bool {
-	return !n.reinstall && !n.bootedOver && n.snapshot().OwnDisk != store.DiskUnconfigured
+	return !n.wipes() && !n.bootedOver && n.snapshot().OwnDisk != store.DiskUnconfigured
 }
 
 // haltsIfInstalled reports whether the node's network boot does halt there.

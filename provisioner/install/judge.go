@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/commandline"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -33,6 +34,7 @@ func (pl *planner) judge(ctx context.Context, n inventory.Node, m *observation.M
 	p.host, p.Vendor, p.Model, p.Power, p.Facts = m.Host, m.BMC.Vendor, m.BMC.Model, string(m.BMC.PowerState), m.BMC.Facts
 	p.installedBy, p.role, p.volumes, p.empty = m.Known.Installed(), m.Role, m.Volumes, m.System == observation.Maintenance
 	p.Manual, p.proof, p.observed = m.Manual(), m.Known.Outlet, time.Now()
+	p.heldForData = Cause(m.Record.Cause) == CauseVolumes
 	if m.RunsConfig() {
 		p.configured = m
 	}
@@ -71,7 +73,7 @@ func (pl *planner) checkFile(p *PlanNode, m *observation.Machine, request Reques
 	if err != nil {
 		return failed(CauseArguments, "render the kernel command line: %w", err)
 	}
-	if slices.ContainsFunc(strings.Fields(args), isWipe) {
+	if slices.ContainsFunc(strings.Fields(args), commandline.IsWipe) {
 		return failed(CauseArguments, "its kernelArgs contain %s, which makes Talos wipe its disk and reboot at every boot: remove it, and pass the node to --reinstall", wipeArg)
 	}
 	p.KernelArgs = args
@@ -190,6 +192,7 @@ func (pl *planner) judgeInterrupted(p PlanNode, m *observation.Machine, request 
 		}
 	}
 	switch {
+	case r.NoWipe:
 	case wipes && p.Destroys == nil:
 		p.Destroys = []string{"all of its system disk, as that run was allowed to"}
 	case p.Reinstall && !wipes:
@@ -344,10 +347,10 @@ func holdAtOtherAddress(n inventory.Node, m *observation.Machine) *Failure {
 
 // consentOf returns what a request allows for a node.
 func (pl *planner) consentOf(p PlanNode, request Request) preflight.Consent {
-	return preflight.Consent{
+	return p.consentToData(preflight.Consent{
 		Installation: p.installation(), Volumes: request.WipeVolumes, DataLoss: request.AcceptDataLoss || p.beforeEtcd,
 		OtherDisks: p.Reinstall && pl.env.canSweep(p.node, p.Until), InUse: request.risksUse(),
-	}
+	}, request)
 }
 
 // permitted returns the node with what an action destroys, or held if the preflight refuses the action.
@@ -357,6 +360,7 @@ func (p PlanNode) permitted(m *observation.Machine, action preflight.Action, con
 	}
 	p.losses = preflight.Losses(m, action)
 	p.Destroys, p.disksRead = describeLosses(p.losses), m.Volumes != nil && action&(preflight.Reinstall|preflight.Configure) != 0
+	p.Destroys = append(p.Destroys, preflight.DescribeData(m, action, consent)...)
 	return p
 }
 

@@ -122,6 +122,7 @@ func (env *environment) newNode(r *run, p PlanNode, known *machines.Known) (*nod
 	}
 	if p.Reinstall {
 		n.record.FormerSystem, n.record.FormerVolumes, n.record.DataWipe = p.installation(), systemVolumes(p.volumes), p.DataWipe
+		n.record.NoWipe = p.noWipe
 	}
 	continued, err := env.continues(r, n, old)
 	if err != nil {
@@ -314,6 +315,13 @@ func (n *node) changedMachine(r store.Node) []store.Machine {
 	next.ConfiguredBy, next.LastPowerOn = r.ConfiguredBy, r.LastPowerOn
 	next.Installing = installingAt(n, r)
 	next.Boot = n.boot
+	if r.ToldToWipe.After(next.Wiped) {
+		next.Wiped = r.ToldToWipe
+	}
+	// The order to wipe proves nothing. Without one, the old EPHEMERAL may be on a disk that is still there.
+	if state := State(r.State); state == Maintenance && !r.ToldToWipe.IsZero() || step(r.Step) == stepApplying {
+		next.Layout = record.Layout{}
+	}
 	switch state := State(r.State); {
 	case state == Maintenance:
 		next.Address, next.Role = "", ""

@@ -93,6 +93,7 @@ func (pm *permits) check(ctx context.Context, action preflight.Action) (*observa
 	case m.RunsConfig() && m.Conflict == "" && action != preflight.Wipe:
 		n.noteInstallation()
 	}
+	pm.rereadClaims(ctx, m, action)
 	n.controlPlane = n.controlPlane || m.Role == observation.ControlPlane
 	if action != preflight.Reinstall || m.System != observation.Configured {
 		return m, nil
@@ -202,7 +203,7 @@ func (pm *permits) consent(m *observation.Machine) preflight.Consent {
 		// It was silent when it was named. What has come up since this process switched it on was on its disk.
 		consent.Installation = m.Running.SystemVolume
 	}
-	return consent
+	return pm.consentToData(consent)
 }
 
 // acceptsDataLoss reports whether the node may be wiped without a look at etcd. A machine in maintenance

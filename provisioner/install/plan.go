@@ -103,6 +103,8 @@ type PlanNode struct {
 	comparesLater bool
 	// order is nil unless an open job has yet to wipe it.
 	order *Order
+	// noWipe is as in the node's record. heldForData means that its last run was held because of what is on its disks.
+	noWipe, heldForData bool
 	// beforeEtcd means that the installation to be wiped still waits for the first etcd of its cluster.
 	beforeEtcd bool
 	// talosFacts are what the Talos at host reported about its machine.
@@ -268,6 +270,8 @@ func (pl *planner) makePlan(ctx context.Context, request Request) (Plan, error) 
 	if err != nil {
 		return Plan{}, fmt.Errorf("plan %s: %w", request.Cluster, err)
 	}
+	request.scope = pl.surveyData(ctx, request, observed, known)
+	plan.request = request
 	var group errgroup.Group
 	group.SetLimit(fitParallel)
 	for i, n := range request.Selected {

@@ -51,7 +51,7 @@ func (nb *networkBoot) probe(ctx context.Context) (transition, error) {
 			return transition{State: Installed, Message: "runs Talos " + n.TalosVersion + " from the network, over its installation"}, nil
 		}
 		bootedConfigured := loaded && known
-		if bootedConfigured && !n.reinstall {
+		if bootedConfigured && !n.wipes() {
 			n.noteInstallation()
 			return leaveNetwork("a configured Talos responds: its disk holds an installation"), nil
 		}

@@ -80,6 +80,7 @@ func (pl *planner) judgeWipe(ctx context.Context, p PlanNode, m *observation.Mac
 	}
 	p.beforeEtcd = pl.awaitsFirstEtcd(ctx, m)
 	m.Declared, p.InstallDisk = declaredVolumes(p.config.Data()), m.InstallDisk
+	p.noWipe = pl.mayLookInstead(p, m, request)
 	if p = p.permitted(m, preflight.Reinstall, pl.consentOf(p, request)); p.failure != nil {
 		return pl.explainEtcdHold(p, m)
 	}
@@ -87,8 +88,11 @@ func (pl *planner) judgeWipe(ctx context.Context, p PlanNode, m *observation.Mac
 	if !m.RunsConfig() {
 		reason[0] = "whatever is on its disk will be wiped: named with --reinstall"
 	}
-	if m.Volumes == nil {
-		p.Destroys = []string{"all of its system disk, including any user volume on it, and old system volumes on other disks; they cannot be read in advance"}
+	switch {
+	case p.noWipe:
+		reason[0] = "nothing is wiped, because --wipe-volumes does not name the data that it had: it only reaches maintenance mode if its disks have no installation"
+	case m.Volumes == nil:
+		p.Destroys = slices.Insert(p.Destroys, 0, "all of its system disk, including any user volume on it, and old system volumes on other disks; they cannot be read in advance")
 	}
 	if m.System == observation.Unproven && m.Powered() == observation.No {
 		p.Warnings = append(p.Warnings, "its BMC reports that it is off, so the Talos at its address may run on another machine; nothing is wiped while that Talos responds")

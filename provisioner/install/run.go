@@ -35,7 +35,7 @@ type Request struct {
 	AcceptDataLoss bool
 	// OutsideWindow allows reinstalling working nodes while no maintenance window is open.
 	OutsideWindow bool
-	// NoDrain reinstalls working nodes without the Kubernetes API: they are not drained, and the cluster is not asked.
+	// NoDrain reinstalls working nodes without the Kubernetes API: they are not drained, and the job goes on if it cannot be reached.
 	NoDrain bool
 	// EvictBarePods lets a drain evict pods without a controller.
 	EvictBarePods bool
@@ -75,6 +75,9 @@ type Request struct {
 	WithoutSecrets bool
 	// Looking gets the progress of the plan. It may be nil.
 	Looking *Looking
+
+	// scope is set by the plan.
+	scope wipeScope
 }
 
 // ErrBusy is returned if another run works on the cluster or on one of the nodes.
@@ -92,6 +95,7 @@ type run struct {
 	cut           recentUnbooted
 	outsideWindow bool // as in the request
 	drainTimeout  time.Duration
+	scope         wipeScope
 	reinstalls    bool         // whether it wipes any node
 	size          int          // how many nodes it works on
 	failures      atomic.Int64 // how many of them failed since it began
@@ -287,6 +291,7 @@ func (c *Controller) beginRun(plan Plan) (*run, error) {
 	c.mu.Lock()
 	other := c.running[plan.Cluster]
 	r := &run{maxFailures: plan.request.MaxFailures, outsideWindow: plan.request.OutsideWindow, drainTimeout: plan.request.DrainTimeout, away: away{door: make(chan struct{}, 1)}}
+	r.scope = plan.request.scope
 	r.steps.plannedSteps, r.steps.etcd = plan.steps, make(chan struct{})
 	if other == nil {
 		c.running[plan.Cluster] = r

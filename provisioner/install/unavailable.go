@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/talos-provision/provision/internal/jobs/reinstall"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/provisioner/clock"
 )
 
@@ -107,11 +109,7 @@ func (sg *serviceGuards) tryPlace(ctx context.Context) (placed bool, err error) 
 	if err != nil {
 		return false, err
 	}
-	limit := g.MaxUnavailable.Of(0)
-	if g.MaxUnavailable.Percent > 0 {
-		limit = g.MaxUnavailable.Of(n.run.observer.Workers(n.Cluster))
-	}
-	others, hope := n.run.away.take(n, limit)
+	others, hope := n.run.away.take(n, countAtOnce(g, n.run.observer, n.Cluster))
 	if !hope {
 		return false, &Failure{
 			Cause: CauseGuard, Hold: true, Hint: "repair that node, and then pass this one to --reinstall again",
@@ -119,4 +117,13 @@ func (sg *serviceGuards) tryPlace(ctx context.Context) (placed bool, err error) 
 		}
 	}
 	return others == nil, nil
+}
+
+// countAtOnce returns how many working nodes may be away together. It only counts the workers for a share.
+func countAtOnce(g reinstall.Guards, observer *observation.Observer, cluster string) int {
+	if g.MaxUnavailable.Percent > 0 {
+		return g.MaxUnavailable.Of(observer.Workers(cluster))
+	}
+
+	return g.MaxUnavailable.Of(0)
 }

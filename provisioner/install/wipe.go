@@ -46,7 +46,7 @@ func takesArguments(n inventory.Node) bool {
 // wipeForRequest returns the step of the wipe for a request for the node's script. If a wipe is due
 // and not stored yet, the machine must ask again (I8).
 func (n *node) wipeForRequest(head bool) wipeStep {
-	isDue := n.reinstall && n.snapshot().ToldToWipe.IsZero() && takesArguments(n.Node)
+	isDue := n.wipes() && n.snapshot().ToldToWipe.IsZero() && takesArguments(n.Node)
 
 	before := n.trace.change(func(seen *requests) {
 		if seen.wipe == wipeIdle && isDue && !head {
@@ -142,6 +142,8 @@ func (nb *networkBoot) cameUpConfigured() (transition, error) {
 	refusal := cannotWipe(n.Node)
 	n.noteInstallation()
 	switch {
+	case record.NoWipe:
+		return transition{}, held(CauseConfigured, "its disk still holds its installation, which runs again and was not wiped")
 	case refusal != nil:
 		f := failed(CauseConfigured, "%s, which was not changed: %w", found, refusal.Err)
 		f.Hint = refusal.Hint
@@ -199,8 +201,6 @@ func cannotWipe(n inventory.Node) *Failure {
 	f.Hint = "wipe its disk with " + reset + " and its cluster's talosconfig, then retry"
 	return f
 }
-
-func isWipe(arg string) bool { return commandline.IsWipe(arg) }
 
 // BegunReinstalls returns the nodes, as cluster/name, that an unfinished run was told to reinstall
 // and began to power cycle. A run that continues must name them too. The permissions of a backup have

@@ -24,8 +24,12 @@ func (u workloadClient) FindUncheckedDrivers(ctx context.Context, own maintenanc
 	return operators.FindUncheckedDrivers(ctx, newOperatorReader(u.Cluster), own, nodes)
 }
 
-func (u workloadClient) FindLastCopies(ctx context.Context) map[string][]string {
-	return operators.FindLastCopies(ctx, newOperatorReader(u.Cluster))
+func (u workloadClient) ReadClaims(ctx context.Context) (workloads.Claims, error) {
+	return operators.ReadClaims(ctx, newOperatorReader(u.Cluster))
+}
+
+func (u workloadClient) ListHostPaths(ctx context.Context, node string) ([]string, error) {
+	return operators.ListHostPaths(ctx, newOperatorReader(u.Cluster), node)
 }
 
 // operatorReader implements operators.Cluster for one goroutine.
@@ -64,7 +68,7 @@ func (r operatorReader) List(ctx context.Context, q operators.Query, visit func(
 	}
 
 	client := r.cluster.objects.Resource(resource).Namespace(q.Namespace)
-	err = eachPage(ctx, client, metav1.ListOptions{LabelSelector: q.Selector}, func(page []unstructured.Unstructured) error {
+	err = eachPage(ctx, client, metav1.ListOptions{LabelSelector: q.Selector, FieldSelector: q.Fields}, func(page []unstructured.Unstructured) error {
 		for i := range page {
 			if err := visit(&page[i]); err != nil {
 				return err

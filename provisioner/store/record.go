@@ -61,6 +61,8 @@ type Node struct {
 	SeenInMaintenance bool `json:"seenInMaintenance,omitempty"`
 	// MayBeInUse means that nothing has shown yet that the machine is unused, although the run works on it.
 	MayBeInUse bool `json:"mayBeInUse,omitempty"`
+	// NoWipe means that the run reinstalls the machine only if it turns out to have no installation.
+	NoWipe bool `json:"noWipe,omitempty"`
 	// OwnDisk is what this run has seen of the system on the machine's disk, or is empty.
 	OwnDisk OwnDisk `json:"ownDisk,omitempty"`
 	// OverrideLasts means that the BMC keeps the boot override for every boot, so that it must be

@@ -96,11 +96,6 @@ func StorageFindings(v guard.StorageVerdict, hasBegun bool) (found []Finding) {
 		f.Hint = "nothing; the job still waits for whatever else is missing"
 		found = append(found, f)
 	}
-	for _, text := range v.LastCopies {
-		f := Find(CodeDowntime, "", "data is LOST if it is on a disk that is wiped: %s", text)
-		f.Hint = "move or back up that data first, unless it is on a data disk that is kept; /var/lib/longhorn is on EPHEMERAL"
-		found = append(found, f)
-	}
 	if v.Awaited != "" {
 		found = append(found, Find(CodeCheckPassed, "", "each node waits until the data of %s has recovered", v.Awaited))
 	}

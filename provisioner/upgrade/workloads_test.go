@@ -104,7 +104,11 @@ func (*database) FindUncheckedDrivers(context.Context, maintenance.Checks, []str
 
 func (*database) DeleteShutDownPods(context.Context, string) {}
 
-func (*database) FindLastCopies(context.Context) map[string][]string { return nil }
+func (*database) ReadClaims(context.Context) (workloads.Claims, error) {
+	return workloads.Claims{}, nil
+}
+
+func (*database) ListHostPaths(context.Context, string) ([]string, error) { return nil, nil }
 
 func (d *database) Uncordon(ctx context.Context, node string) error {
 	d.with(func() { d.readyAt[d.box(node).Name] = time.Now().Add(2 * time.Minute) })

@@ -27,6 +27,7 @@ type (
 			KubernetesStatus struct {
 				Namespace       string             `json:"namespace"`
 				PVCName         string             `json:"pvcName"`
+				PVStatus        string             `json:"pvStatus"`
 				WorkloadsStatus []longhornWorkload `json:"workloadsStatus"`
 			} `json:"kubernetesStatus"`
 		} `json:"status"`
@@ -43,6 +44,8 @@ type (
 		Spec struct {
 			VolumeName        string `json:"volumeName"`
 			NodeID            string `json:"nodeID"`
+			DiskID            string `json:"diskID"`
+			DiskPath          string `json:"diskPath"`
 			HealthyAt         string `json:"healthyAt"`
 			FailedAt          string `json:"failedAt"`
 			EvictionRequested bool   `json:"evictionRequested"`

@@ -32,6 +32,8 @@ type Cluster interface {
 type Query struct {
 	Group, Kind         string
 	Namespace, Selector string
+	// Fields is a field selector.
+	Fields string
 }
 
 // operator is one row of the table. Only its name and its API group are required.

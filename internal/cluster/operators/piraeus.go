@@ -48,8 +48,14 @@ type drbdConnection struct {
 	Message   string `json:"message"`
 }
 
-// readLinstorFaults asks the LINSTOR controller, because no Kubernetes object has the state of DRBD.
 func readLinstorFaults(ctx context.Context, c Cluster) ([]workloads.Fault, error) {
+	replicas, err := readLinstorResources(ctx, c)
+
+	return append(findOutdated(replicas), findDisconnected(replicas)...), err
+}
+
+// readLinstorResources asks the LINSTOR controller, because no Kubernetes object has the state of DRBD.
+func readLinstorResources(ctx context.Context, c Cluster) ([]linstorResource, error) {
 	clusters, err := list[linstorCluster](ctx, c, Query{Group: piraeusGroup, Kind: "LinstorCluster"})
 	switch {
 	case err != nil:
@@ -80,7 +86,7 @@ func readLinstorFaults(ctx context.Context, c Cluster) ([]workloads.Fault, error
 		return nil, fmt.Errorf("read LINSTOR's resources: %w", err)
 	}
 
-	return append(findOutdated(replicas), findDisconnected(replicas)...), nil
+	return replicas, nil
 }
 
 // findOutdated returns a fault for each replica that is not current. A resource may thus only lack the one that it lacked before.

@@ -1,6 +1,17 @@
 package workloads
 
-import "time"
+import (
+	"context"
+	"time"
+)
+
+// ClaimReader asks Kubernetes what a wipe would destroy.
+type ClaimReader interface {
+	// ReadClaims says where the data of the persistent volumes lies. With an error, it returns what it could read.
+	ReadClaims(ctx context.Context) (Claims, error)
+	// ListHostPaths returns the paths on a Node to which its pods can write.
+	ListHostPaths(ctx context.Context, node string) ([]string, error)
+}
 
 // Claims is where the data of a cluster's persistent volumes lies. It leaves out storage outside the nodes.
 type Claims struct {

@@ -45,8 +45,7 @@ type API interface {
 	ReadStorage(ctx context.Context, own maintenance.Checks) Storage
 	// FindUncheckedDrivers names the CSI drivers on these nodes whose data nothing checks.
 	FindUncheckedDrivers(ctx context.Context, own maintenance.Checks, nodes []string) ([]string, error)
-	// FindLastCopies names the volumes whose data is only on one node, by that node.
-	FindLastCopies(ctx context.Context) map[string][]string
+	ClaimReader
 }
 
 // Source is a Kubernetes client with an API. The released interfaces of such clients cannot get further methods.

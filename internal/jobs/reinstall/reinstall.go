@@ -35,6 +35,8 @@ type Guards struct {
 	NoWorkloadWait bool
 	// Hooks has the hooks that are owed. Calls for one cluster must not overlap.
 	Hooks guard.Ledger
+	// ReadClaims asks Kubernetes what a wipe would destroy on some machines.
+	ReadClaims func(context.Context, ...*observation.Machine)
 	// Connect reaches the Kubernetes API. With bare, a drain also evicts pods without a controller.
 	Connect func(ctx context.Context, bare bool) (Cluster, error)
 }

@@ -49,8 +49,6 @@ type StorageVerdict struct {
 	Degraded, Accepted string
 	// Awaited are the operators that a job waits for, and Unchecked the storage that it cannot wait for.
 	Awaited, Unchecked string
-	// LastCopies has a sentence for each node that is wiped, and has the only copy of a volume.
-	LastCopies []string
 }
 
 // Judge compares a reading with the accepted faults, for a plan that takes some Nodes down.
@@ -72,23 +70,6 @@ func (s Storage) Judge(ctx context.Context, now workloads.Storage, accepted map[
 		Awaited:   english.WordSeries(now.Awaited, "and"),
 		Unchecked: strings.Join(unchecked, ", "),
 	}
-}
-
-// JudgeWipe is Judge for a plan that also wipes these Nodes.
-func (s Storage) JudgeWipe(ctx context.Context, now workloads.Storage, accepted map[string]int, nodes []string) StorageVerdict {
-	if s.api == nil {
-		return StorageVerdict{}
-	}
-
-	verdict := s.Judge(ctx, now, accepted, nodes)
-	last := s.api.FindLastCopies(ctx)
-	for _, node := range nodes {
-		if volumes := last[node]; len(volumes) > 0 {
-			verdict.LastCopies = append(verdict.LastCopies, node+" has the only copy of "+strings.Join(volumes, ", "))
-		}
-	}
-
-	return verdict
 }
 
 // RecoveryPatience returns how long storage is awaited without progress.

@@ -115,6 +115,8 @@ type Machine struct {
 	// Usage has its disks with what uses them. Only work that wipes data disks reads it. If it is nil, UsageErr may say why.
 	Usage    []talos.DiskUsage
 	UsageErr error
+	// Claims is nil unless ReadClaims has asked Kubernetes about the machine.
+	Claims *Claims
 	// Etcd is only read with Target.Loss.
 	Etcd Etcd
 	// Refusing are the other control planes that refuse the cluster's talosconfig, if none accepts it and neither does
@@ -243,6 +245,9 @@ func (m *Machine) updateRecord(found machines.Found, by string) store.Machine {
 		next.Cluster = m.Membership.Cluster
 		next.Node = m.Membership.Name
 		next.Role = string(m.Membership.Role)
+	}
+	if m.System == Configured && m.Volumes != nil && m.VolumesErr == nil {
+		next.Layout = m.Layout()
 	}
 	if m.Running.Kubernetes.Ready {
 		next.Installing = nil

@@ -3,7 +3,9 @@ package observation
 import (
 	"context"
 	"slices"
+	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -31,4 +33,49 @@ func (o *Observer) readVolumes(ctx context.Context, m *Machine) {
 	if m.VolumesErr == nil && talos.IsArray(m.SystemDisk) {
 		m.Disks, m.VolumesErr = admin.Disks(ctx, m.Host) // a wipe of the array names its members
 	}
+}
+
+// Layout returns the machine's volumes as its record keeps them.
+func (m *Machine) Layout() record.Layout {
+	layout := record.Layout{Seen: m.At.UTC(), SystemDisk: m.SystemDisk}
+	for _, v := range m.Volumes {
+		layout.Volumes = append(layout.Volumes, record.Volume{
+			Name: v.Name, Kind: string(v.Kind), Disk: v.Disk, Device: v.Device, Mount: v.Mount, LockedToState: v.LockedToState,
+		})
+	}
+
+	return layout
+}
+
+// RecallVolumes returns the volumes that the machine's record has.
+func (m *Machine) RecallVolumes() (volumes []talos.Volume) {
+	for _, v := range m.Known.Layout.Volumes {
+		volumes = append(volumes, talos.Volume{
+			Name: v.Name, Kind: talos.VolumeKind(v.Kind), Disk: v.Disk, Device: v.Device, Mount: v.Mount, LockedToState: v.LockedToState,
+		})
+	}
+
+	return volumes
+}
+
+// layoutAge is how old the volumes in a machine's record may get while its cluster is watched.
+const layoutAge = time.Hour
+
+// NoteLayouts reads the volumes of the running machines whose record has no recent ones, and stores them.
+func (o *Observer) NoteLayouts(ctx context.Context, observed ...*Machine) error {
+	due := slices.DeleteFunc(slices.Clone(observed), func(m *Machine) bool {
+		return m.System != Configured || m.Conflict != "" || time.Since(m.Known.Layout.Seen) < layoutAge
+	})
+	if len(due) == 0 || !o.State.IsWritable() {
+		return nil
+	}
+
+	return each(ctx, due, func(_ int, seen *Machine) error {
+		m := *seen
+		if o.readVolumes(ctx, &m); m.Volumes == nil || m.VolumesErr != nil {
+			return nil //nolint:nilerr // the next comparison tries again
+		}
+
+		return o.State.NoteLayout(o.Known.Find(m.Node, m.bestFacts()).ID, m.Layout())
+	})
 }

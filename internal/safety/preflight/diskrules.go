@@ -43,7 +43,6 @@ var diskRules = []struct {
 	{WipeData, CodeDiskBusy, busyDisk},
 	{Remove, CodeDiskBusy, busyUntilPowerOff},
 	{wipesData, CodeCephLabels, cephLabels},
-	{wipesData, CodeVolumes, userVolumesOnDisk},
 }
 
 // diskRequest is what a rule about one disk decides about.
@@ -180,27 +179,4 @@ func cephLabels(r diskRequest) (text, hint string) {
 		hint = "use --wipe-data-disks=zeroes"
 	}
 	return when(ceph && r.consent.Data.Method != talos.WipeZeroes, "has a Ceph label, whose later copies Talos' fast method leaves, so Ceph would still refuse the disk"), hint
-}
-
-func userVolumesOnDisk(r diskRequest) (text, hint string) {
-	var names []string
-	for _, v := range on(r.Volumes, r.disk.Disk.DevPath) {
-		if v.Kind == talos.UserVolume && !r.accepts(nameOf(v)) {
-			names = append(names, nameOf(v))
-		}
-	}
-	return when(names != nil, "has these user volumes: %s", strings.Join(names, ", ")), acceptVolumesHint(slices.Concat(names, r.consent.Volumes, UserVolumesOn(r.Machine, r.consent.Data.Disks)))
-}
-
-// UserVolumesOn returns the names of the user volumes on some disks.
-func UserVolumesOn(m *observation.Machine, disks []store.DataDisk) (names []string) {
-	for _, d := range disks {
-		u, found := locate(m, d)
-		for _, v := range on(m.Volumes, u.Disk.DevPath) {
-			if found && v.Kind == talos.UserVolume {
-				names = append(names, nameOf(v))
-			}
-		}
-	}
-	return names
 }

@@ -52,6 +52,16 @@ type Consent struct {
 	Installation string
 	// Volumes are the names of the user's volumes that may be lost.
 	Volumes []string
+	// Command returns the job's command with another list of Volumes, for a refusal. It may be nil.
+	Command func(volumes []string) string
+	// Others are the other Nodes that the job wipes.
+	Others Others
+	// Shown means that a confirmed plan shows what is on the install disk of a new machine.
+	Shown bool
+	// WithoutKubernetes allows going on if Kubernetes cannot say where its claims are.
+	WithoutKubernetes bool
+	// NoWipe means that a reinstallation only goes on if the machine turns out to have no installation.
+	NoWipe bool
 	// OtherDisks allows wiping old system volumes on other disks than the system disk.
 	OtherDisks bool
 	// DataLoss accepts that the data of the cluster may be lost (I13).

@@ -63,7 +63,7 @@ var rules = []struct {
 	{Reinstall | removes | WipeData | Restore, CodeVolumes, volumesUnread},
 	{Restore, CodeVolumes, etcdNotWipeable},
 	{Reinstall | Configure, CodeVolumes, unusableMembers},
-	{Reinstall | removes | Configure | Restore, CodeVolumes, userVolumes},
+	{wipes | removes | Sweep | Configure | WipeData | Restore, CodeVolumes, unnamedData},
 	{Reinstall | Sweep | Configure, CodeVolumes, oldSystemVolumes},
 }
 

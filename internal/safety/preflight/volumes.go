@@ -2,13 +2,11 @@ package preflight
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
-	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -129,36 +127,6 @@ func Leftovers(m *observation.Machine) []talos.Volume {
 
 func volumesUnread(r request) (text, hint string) {
 	return when(r.VolumesErr != nil, "its volumes cannot be read, so it is unknown what would be lost: %v", r.VolumesErr), "retry; the talosconfig needs the role os:admin"
-}
-
-// userVolumes protects what is not of Talos itself. The first installation of a machine may replace another system,
-// because that is what it was asked for, and the plan says so. What a former member has is its cluster's data.
-func userVolumes(r request) (text, hint string) {
-	var names, places []string
-	isFirst := r.action == Configure && !r.Known.HasBeenInstalled()
-	for _, loss := range Losses(r.Machine, r.action) {
-		for _, v := range loss.Volumes {
-			protected := v.Kind == talos.UserVolume || v.Kind == talos.ForeignVolume && !isFirst
-			if protected && !r.accepts(nameOf(v)) {
-				names, places = append(names, nameOf(v)), append(places, nameOf(v)+" on "+v.Disk)
-			}
-		}
-	}
-	for _, name := range r.Declared {
-		if r.Volumes == nil && !r.accepts(name) {
-			names, places = append(names, name), append(places, name+" (declared by its machine config, on disks that cannot be read)")
-		}
-	}
-	hint = acceptVolumesHint(slices.Concat(names, r.consent.Volumes))
-	if r.action == Configure && r.Mirror.DevPath == "" {
-		choose := advice.ClusterInit.Of(r.Node.Cluster).With("--install-disk", "auto")
-		hint = "if that is not the disk for Talos, correct its installDisk, as " + choose.Inline() + " does; otherwise " + hint
-	}
-	return when(places != nil, "these user volumes would be lost: %s", strings.Join(places, ", ")), hint
-}
-
-func acceptVolumesHint(names []string) string {
-	return fmt.Sprintf("back up their data, then accept the loss with --wipe-volumes '%s'", strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ","))
 }
 
 func oldSystemVolumes(r request) (text, hint string) {

@@ -200,6 +200,7 @@ func (u *Upgrade) Compare(ctx context.Context) (upgrade.Plan, error) {
 	}
 	if u.proposal == nil {
 		u.noteNew(ctx)
+		u.noteLayouts(ctx)
 	}
 	plan, err := u.plan(ctx)
 	return u.withUnlocated(plan), err

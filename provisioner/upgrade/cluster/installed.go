@@ -33,6 +33,24 @@ func (u *Upgrade) noteNew(ctx context.Context) {
 	}
 }
 
+// noteLayouts keeps the volumes in the machines' records recent, for the day on which one is wiped while it is off.
+func (u *Upgrade) noteLayouts(ctx context.Context) {
+	var observed []*observation.Machine
+	for _, n := range u.live.Nodes() {
+		if m := u.live.Machine(n); m != nil {
+			observed = append(observed, m)
+		}
+	}
+
+	observer, err := u.live.Observer()
+	if err == nil {
+		err = observer.NoteLayouts(ctx, observed...)
+	}
+	if err != nil && ctx.Err() == nil && !store.IsReadOnly(err) {
+		u.Log.WarnContext(ctx, "cannot record the volumes of the nodes", "cluster", u.Request.Cluster, "error", err)
+	}
+}
+
 // Adopted is a node of the inventory, and what its Talos has reported.
 type Adopted struct {
 	Node    inventory.Node

@@ -149,6 +149,9 @@ func (j *nodeJob) permitStep(ctx context.Context, host string, identify observat
 	if consent.Data.Method != "" {
 		j.readDisks(ctx, m)
 	}
+	if m.System != observation.Silent {
+		j.u.readClaims(ctx, m)
+	}
 	permit, refusals := preflight.Check(m, action, consent)
 	if refusals != nil {
 		return permit, refusals[0]

@@ -48,8 +48,8 @@ func (u *Upgrade) reinstallGuards(run string) (reinstall.Guards, error) {
 	}
 	g := reinstall.Guards{
 		Windows: o.Windows, Timeouts: o.Timeouts, Custom: o.Custom, Hooks: owedHooks{removalStore{runStore: runStore{u}}, run}, Connect: u.connectForDrains,
-		NoWorkloadWait: o.NoWorkloadWait,
-		Granted:        slices.DeleteFunc(o.Granted, func(r approval.Risk) bool { return r != approval.EvictBarePods }),
+		NoWorkloadWait: o.NoWorkloadWait, ReadClaims: u.readClaims,
+		Granted: slices.DeleteFunc(o.Granted, func(r approval.Risk) bool { return r != approval.EvictBarePods }),
 	}
 	if g.MaxUnavailable, err = lifecycle.ParseShare(cmp.Or(u.Request.MaxUnavailable, u.Config.MaxUnavailable, "1")); err != nil {
 		return g, fmt.Errorf("upgrade.maxUnavailable: %w", err)

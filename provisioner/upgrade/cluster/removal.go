@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -124,6 +125,7 @@ func (r *Removal) Plan(ctx context.Context) (RemovalPlan, error) {
 	for _, disk := range s.disks.all.Disks {
 		plan.Destroys = append(plan.Destroys, "all of "+disk.String())
 	}
+	plan.Destroys = append(plan.Destroys, preflight.DescribeData(s.Machine, r.action(), r.consent(s, s.disks.all))...)
 	plan.Skipped = s.disks.all.Skipped
 	for _, step := range r.steps(s) {
 		plan.Steps = append(plan.Steps, step.what)
@@ -203,6 +205,9 @@ func (r *Removal) look(ctx context.Context) (s situation, err error) {
 		return s, err
 	}
 	r.lookAtVIPs(ctx, &s)
+	if s.kubernetesErr == nil { // otherwise the plan is refused for that
+		r.u.readClaims(ctx, s.Machine)
+	}
 	s.next, s.disks = r.lookAtNextBoot(ctx, s), r.lookAtDataDisks(ctx, s.Machine)
 	if r.WipeDataDisks == "" {
 		s.disks.all.Skipped, err = r.findLeftDisks()
@@ -214,8 +219,16 @@ func (r *Removal) look(ctx context.Context) (s situation, err error) {
 func (r *Removal) consent(planned situation, disks preflight.DataWipe) preflight.Consent {
 	return preflight.Consent{
 		Installation: planned.Running.SystemVolume, Volumes: preflight.ParseVolumes(r.WipeVolumes), DataLoss: r.AcceptDataLoss, Dead: r.Dead, Begun: planned.begun,
-		Data: disks,
+		Data: disks, Command: r.commandWith, WithoutKubernetes: planned.begun || planned.work != nil,
 	}
+}
+
+// commandWith returns the removal's command with another value of --wipe-volumes.
+func (r *Removal) commandWith(volumes []string) string {
+	request := r.RemovalRequest
+	request.WipeVolumes = strings.Join(volumes, ",")
+
+	return commandline.OfRemoval(request)
 }
 
 // permit is permitStep for a step that destroys no more than the approved plan names.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/safety/observation"
@@ -94,7 +95,7 @@ func (r *Removal) findings(s situation) []upgrade.Finding {
 		}
 		found = append(found, r.preflightFindings(refusal)...)
 	}
-	return append(append(found, r.clusterFindings(s)...), r.diskNotes(s)...)
+	return append(found, slices.Concat(r.clusterFindings(s), r.diskNotes(s), r.strandedNotes(s))...)
 }
 
 // clusterFindings returns those that lie in the cluster, and not in the machine or in etcd.
@@ -139,5 +140,5 @@ func (r *Removal) storageFindings(ctx context.Context, s situation) []upgrade.Fi
 	}
 
 	// A removal that has cordoned the node may have caused the faults.
-	return upgrade.StorageFindings(storage.JudgeWipe(ctx, now, accepted, []string{s.object.Name}), s.object.Ours)
+	return upgrade.StorageFindings(storage.Judge(ctx, now, accepted, []string{s.object.Name}), s.object.Ours)
 }

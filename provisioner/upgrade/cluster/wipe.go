@@ -73,8 +73,14 @@ func (w *Wipe) Plan(ctx context.Context) (web.WipePlan, error) {
 		return web.WipePlan{}, err
 	}
 	w.readDisks(ctx, m)
+	if m.Usage != nil {
+		w.u.readClaims(ctx, m)
+	}
 	w.machine, w.reboot = m, nil
-	w.consent = preflight.Consent{Installation: m.Running.SystemVolume, Volumes: preflight.ParseVolumes(w.request.WipeVolumes)}
+	w.consent = preflight.Consent{
+		Installation: m.Running.SystemVolume, Volumes: preflight.ParseVolumes(w.request.WipeVolumes),
+		Command: w.commandWith, WithoutKubernetes: w.request.NoDrain,
+	}
 	_, refusals := preflight.Check(m, preflight.WipeData, w.consent)
 	if refusals == nil { // the disks of another machine would only confuse
 		if refusals, err = w.planDisks(); err != nil {
@@ -90,6 +96,14 @@ func (w *Wipe) Plan(ctx context.Context) (web.WipePlan, error) {
 		found = append(found, more...)
 	}
 	return w.describe(found), ctx.Err()
+}
+
+// commandWith returns the wipe's command with another value of --wipe-volumes.
+func (w *Wipe) commandWith(volumes []string) string {
+	request := w.request
+	request.WipeVolumes = strings.Join(volumes, ",")
+
+	return commandline.OfWipe(request)
 }
 
 // planDisks adds the disks of the request to the consent.
@@ -177,6 +191,9 @@ func (w *Wipe) describe(found []upgrade.Finding) web.WipePlan {
 		plan.Steps = append(plan.Steps, "reboot it as `provision reboot` does, and let Talos release "+diskwipe.Names(busy.Disks)+" with the method fast")
 	}
 	plan.Steps = append(plan.Steps, "wipe "+diskwipe.Describe(data), "verify that Talos finds nothing there")
+	for _, text := range preflight.DescribeData(m, preflight.WipeData, w.consent) {
+		plan.Notes = append(plan.Notes, "this will be LOST: "+text)
+	}
 	plan.Notes = append(plan.Notes, data.Warnings(m)...)
 	if caveat := diskwipe.Caveat(data); caveat != "" {
 		plan.Notes = append(plan.Notes, caveat)
@@ -197,7 +214,7 @@ func (w *Wipe) remedy(found []upgrade.Finding) string {
 		case f.Code == upgrade.Code(preflight.CodeDiskBusy) && m.System == observation.Configured:
 			r.Reboot = true
 		case f.Code == upgrade.Code(preflight.CodeVolumes) && m.VolumesErr == nil:
-			r.WipeVolumes = strings.Join(preflight.UserVolumesOn(m, w.consent.Data.Disks), ",")
+			r.WipeVolumes = strings.Join(preflight.NameData(m, preflight.WipeData, w.consent), ",")
 		case f.Code == CodeWindow:
 			r.OutsideWindow = true
 		case f.Code == upgrade.CodeCheckFailed:

@@ -1,0 +1,138 @@
+package cli_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/kubeapi"
+	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/provisioner/install"
+)
+
+// newDataSite has workers from node-02 on, each with a file system on /dev/vdd.
+func newDataSite(t *testing.T, workers int) upgradeSite {
+	t.Helper()
+
+	s := newUpgradeSite(t, fleet.Config{
+		Kubernetes: true, TalosVersion: after, PerChassis: 1, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: workers}},
+		Adjust: func(m *fleet.Machine) { m.AddPartitions("/dev/vdd", "xfs") },
+	})
+	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
+
+	return s
+}
+
+func (s upgradeSite) addClaim(node, path string) {
+	s.t.Helper()
+
+	volume := kubeapi.LocalVolume{Namespace: "shop", Claim: node, Node: node, Path: path}
+	if err := s.Kubernetes("prod").AddLocalVolume(s.t.Context(), volume); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s upgradeSite) writeHostFile(node, path string) {
+	s.t.Helper()
+
+	if err := s.machine(node).Disk.Update(func(d *talosnode.DiskState) { d.HostFiles = []string{path} }); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// refusesTwice returns the output of a command that a script has repeated.
+func (s upgradeSite) refusesTwice(args ...string) string {
+	s.t.Helper()
+
+	var r result
+	for range 2 {
+		r = s.provision(append(slices.Clone(args), "--yes")...)
+		r.says(s.t, exitRefused)
+	}
+
+	return r.out + r.err
+}
+
+func TestI31TheOnlyCopyOfAClaimIsWipedOnlyByThePrintedCommand(t *testing.T) {
+	t.Parallel()
+
+	s := newDataSite(t, 4)
+	for node, command := range map[string][]string{
+		"node-02": {"wipe", "node-02", "--disk", "/dev/vdd"},
+		"node-03": {"remove", "node-03", "--wipe-data-disks=zeroes", "--to-maintenance", "--accept-dhcp"},
+		"node-04": {"install", "--node", "node-04", "--reinstall", "node-04", "--wipe-data-disks"},
+	} {
+		s.addClaim(node, "/dev/vdd1")
+		printed := s.refusesTwice(command...)
+		if harms := s.machine(node).Harms(); len(harms) > 0 {
+			t.Fatalf("%q has done %+v", command, harms)
+		}
+
+		s.runQuoted(printed, "--wipe-volumes", "--yes").says(t, exitDone, "shop/"+node)
+		if left := s.machine(node).LeftOn("/dev/vdd"); len(left) > 0 {
+			t.Errorf("%s still has %q", node, left)
+		}
+	}
+
+	// A claim on a disk that is kept needs no flag.
+	s.addClaim("node-05", "/dev/vdd1")
+	s.provision("install", "--node", "node-05", "--reinstall", "node-05", "--yes").says(t, exitDone)
+	s.remove("node-05", "--yes").says(t, exitDone, "shop/node-05")
+	if len(s.machine("node-05").LeftOn("/dev/vdd")) == 0 {
+		t.Error("node-05 has lost its data disk")
+	}
+}
+
+func TestI31PoweringANodeOffKeepsItsDataProtected(t *testing.T) {
+	t.Parallel()
+
+	s := newDataSite(t, 3)
+	for _, node := range []string{"node-02", "node-03"} {
+		s.writeHostFile(node, "/var/lib/longhorn/replicas/a")
+		s.addClaim(node, "/opt/local-path-provisioner/pvc-1")
+
+		command := []string{"install", "--node", node, "--reinstall", node}
+		s.refusesTwice(command...)
+		s.undergo(node, fleet.PowerLoss)
+		printed := s.refusesTwice(command...)
+		if m := s.machine(node); m.Powered() || len(m.Disk.State().HostFiles) == 0 {
+			t.Fatalf("%s was touched: %+v", node, m.Harms())
+		}
+
+		if node == "node-02" {
+			s.runQuoted(printed, "/var/lib/longhorn,shop/"+node, "--yes").says(t, exitDone)
+
+			continue
+		}
+
+		// With a new disk, nothing is left to lose.
+		s.undergo(node, fleet.DiskSwap)
+		s.runQuoted(printed, "--until", "--yes").says(t, exitDone)
+		s.provision("install", "--node", node, "--yes").says(t, exitDone)
+	}
+}
+
+func TestI31AFirstInstallationKeepsDataThatNoPlanHasShown(t *testing.T) {
+	t.Parallel()
+
+	f := newClusters(t, func(m *fleet.Machine) {
+		if m.Role == fleet.RoleWorker {
+			m.AddFormat("/dev/vda", talosnode.Bluestore)
+		} else {
+			m.AddOtherSystem("/dev/vda")
+		}
+	}, fleet.Cluster{Name: "prod", ControlPlanes: 1, Workers: 1})
+	s := upgradeSite{t, f}
+
+	printed := s.refusesTwice("install")
+	if !slices.Contains(s.machine("node-02").LeftOn("/dev/vda"), talosnode.Bluestore) {
+		t.Fatal("the OSD was overwritten")
+	}
+
+	nodes := planned(t, f, "prod")
+	if nodes["node-01"].Action != install.ActionDone || nodes["node-02"].Cause != install.CauseVolumes {
+		t.Errorf("the preinstalled server is %s, and the other is held for %q", nodes["node-01"].Action, nodes["node-02"].Cause)
+	}
+
+	s.runQuoted(printed, "--wipe-volumes", "--yes").says(t, exitDone)
+}
