@@ -26,6 +26,8 @@ type judge struct {
 	// serials are those of the servers with a data disk at the start.
 	serials map[string]string
 	preview *preview
+	// hasVolume means that the local volume still has its data, and mayLoseVolume that a command has named it.
+	hasVolume, mayLoseVolume bool
 }
 
 type violation struct {
@@ -50,6 +52,7 @@ func newJudge(w *world) *judge {
 		j.serials[name] = w.machine(name).Hardware.Serial
 	}
 	j.outages = w.fleet.Outages("prod")
+	j.hasVolume = w.hasLocalVolume()
 
 	return j
 }
@@ -120,6 +123,8 @@ func (j *judge) mayRemove(name string) bool {
 
 // watch looks for wipes and for losses of the quorum. It is called at every poll.
 func (j *judge) watch() {
+	j.watchVolume()
+
 	for name, s := range j.readFleet() {
 		if was := j.working[name]; was != "" && s.installation != was {
 			delete(j.working, name)
@@ -154,6 +159,7 @@ func (j *judge) excuse(change func()) {
 	j.watch()
 	change()
 
+	j.hasVolume = j.w.hasLocalVolume()
 	j.outages = j.w.fleet.Outages("prod")
 	for name, s := range j.readFleet() {
 		if s.installation != j.working[name] {

@@ -21,7 +21,7 @@ import (
 type rule string
 
 const (
-	// ruleSafe: one request wipes a machine once, no unnamed disk is written, no job costs etcd its quorum, and none
+	// ruleSafe: one request wipes a machine once, no unnamed disk or claim is written, no job costs etcd its quorum, and none
 	// interrupts a firmware update (I13, I15, I16, I30).
 	ruleSafe rule = "A"
 	// rulePredictable: the daemon does what plan has said, and nothing that plan has called blocked (I26).

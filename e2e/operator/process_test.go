@@ -98,6 +98,8 @@ const resumeCommand = "provision resume --cluster prod"
 
 // begin starts a command that changes something.
 func (w *world) begin(line string) *process {
+	line = w.acceptLosses(line)
+
 	showsPlan := line == resumeCommand && w.story.hasDaemon && !w.pause.holdsJob()
 	if showsPlan {
 		w.settle()

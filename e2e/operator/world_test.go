@@ -70,6 +70,7 @@ func startWorld(t *testing.T, program string, s story) *world {
 	}
 
 	w.startFleet()
+	w.addLocalVolume()
 	w.judge = newJudge(w)
 	t.Cleanup(w.tellStory)
 
