@@ -107,7 +107,7 @@ func (p Power) check() error {
 
 // Budgets limit what a run does to one node.
 type Budgets struct {
-	// Attempts is the maximum number of power cycles per node in a job.
+	// Attempts is the maximum number of network boots per node in a job. A node may also be restarted twice from its own disk.
 	Attempts int `yaml:"attempts"`
 	// MinRebootInterval is the minimum time between two power cycles of a node, across all runs.
 	MinRebootInterval time.Duration `yaml:"minRebootInterval"`
