@@ -12,12 +12,14 @@ import (
 )
 
 var (
-	// dataParents are where workloads keep hostPath data, such as /var/lib/longhorn, /var/lib/rook and /var/openebs.
-	dataParents = []string{"/var", "/var/lib", "/var/mnt"}
+	// dataParents are where workloads keep hostPath data, such as /var/lib/longhorn, /var/lib/rook and /var/openebs. What they write
+	// to /opt, as local-path-provisioner does by default, is in an overlay on EPHEMERAL (machinery, constants.Overlays).
+	dataParents = []string{"/var", "/var/lib", "/var/mnt", "/opt"}
 	// disposable directories are filled again by Talos, Kubernetes or a CNI.
 	disposable = []string{
 		"/var/cache", "/var/lock", "/var/log", "/var/run", "/var/system", "/var/tmp", "/var/lost+found",
 		"/var/lib/calico", "/var/lib/cni", "/var/lib/containerd", "/var/lib/etcd", "/var/lib/iscsi", "/var/lib/kubelet", "/var/lib/nfs",
+		"/opt/cni", "/opt/containerd",
 	}
 )
 

@@ -50,7 +50,7 @@ type Volume struct {
 }
 
 // IsDirectory reports whether it is a directory of EPHEMERAL that workloads have filled, and not a volume of the machine config.
-func (v Volume) IsDirectory() bool { return strings.HasPrefix(v.Name, "/var") }
+func (v Volume) IsDirectory() bool { return path.IsAbs(v.Name) && !strings.HasPrefix(v.Name, "/dev/") }
 
 // MountPoint returns the path at which workloads find a user volume, or "".
 func (v Volume) MountPoint() string {

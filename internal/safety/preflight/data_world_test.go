@@ -62,7 +62,7 @@ func listDataKinds() []dataKind {
 		{name: "a directory that no pod uses", disk: systemDisk, copies: 1, known: "/var/dump", parent: "/var/dump"},
 		{name: "a pod's hostPath", disk: systemDisk, copies: 1, known: "/var/lib/app", parent: "/var/lib/app", objects: []string{hostPathPod("/var/lib/app/db")}},
 		{name: "a claim in EPHEMERAL", disk: systemDisk, copies: 1, known: claimName, parent: "/var/openebs", objects: local("/var/openebs/local/pvc-1")},
-		{name: "a claim below /opt", disk: systemDisk, copies: 1, known: claimName, objects: local("/opt/local-path-provisioner/pvc-1")},
+		{name: "a claim among the kubelet's files", disk: systemDisk, copies: 1, known: claimName, objects: local("/var/lib/kubelet/volumes/pvc-1")},
 		{name: "a claim in a user volume", disk: dataDisk, copies: 1, known: claimName, parent: "archive", partition: userVolume, objects: local("/var/mnt/archive/pvc-1")},
 		{name: "a claim on a partition", disk: dataDisk, copies: 1, known: claimName, partition: foreign("xfs"), objects: local(dataDisk + "1")},
 		{name: "a claim on a link to a partition", disk: dataDisk, copies: 1, known: claimName, partition: foreign("xfs"), objects: local(dataLink + "-part1")},
