@@ -1,8 +1,10 @@
 package cli_test
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -81,6 +83,11 @@ func TestACommandWithAnotherStateCannotChangeTheClusterOfADaemon(t *testing.T) {
 
 	remote.daemon.stop()
 	colleague("install --reinstall node-04 --yes").says(t, exitRefused, "--reinstall node-04 --server https://"+remote.address)
+	s.withoutState(func() {
+		if r := s.provision(strings.Fields(reboot)...); r.status != exitRefused || printedCommands(r.err) != nil {
+			t.Errorf("after the loss of its state, the daemon's own host is sent to itself: %+v", r)
+		}
+	})
 	backup, moved := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "moved")
 	s.provision("state", "backup", backup).says(t, exitDone)
 	s.provision("state", "restore", backup, "--state", moved).says(t, exitDone)
@@ -93,4 +100,20 @@ func TestACommandWithAnotherStateCannotChangeTheClusterOfADaemon(t *testing.T) {
 	confirmRemedy(t, colleague(reboot)).says(t, exitDone)
 	rebooted("after the command on the daemon's host", 2)
 	s.provision("history", "prod").says(t, exitDone, "reboot")
+}
+
+// withoutState moves the state away for a while.
+func (s upgradeSite) withoutState(do func()) {
+	s.t.Helper()
+
+	state, kept := filepath.Join(filepath.Dir(s.ConfigFile()), "state"), filepath.Join(s.t.TempDir(), "kept")
+	if err := os.Rename(state, kept); err != nil {
+		s.t.Fatal(err)
+	}
+
+	do()
+
+	if err := errors.Join(os.RemoveAll(state), os.Rename(kept, state)); err != nil {
+		s.t.Fatal(err)
+	}
 }

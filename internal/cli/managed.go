@@ -36,6 +36,9 @@ func (s *session) explainManaged(err error) error {
 
 // remedyForManaged says how this command reaches a daemon.
 func (s *session) remedyForManaged(c kubernetes.Contact) string {
+	if own := s.contact(nil); c.Host == own.Host && c.StateDir != "" && c.StateDir == own.StateDir {
+		return "No daemon responds here, and the state in " + c.StateDir + " is not the one that it had. If you have a backup, restore that first."
+	}
 	if c.Server == "" {
 		words := slices.Concat(s.commandWithout("config", "token-file"), flagWords("config", c.Config), flagWords("state", c.StateDir))
 		return fmt.Sprintf("No URL of it is known for other hosts. Run this on %s, as a user with access to its state: `%s`",
