@@ -136,3 +136,24 @@ func TestI31AFirstInstallationKeepsDataThatNoPlanHasShown(t *testing.T) {
 
 	s.runQuoted(printed, "--wipe-volumes", "--yes").says(t, exitDone)
 }
+
+func TestI31ARunningNodeKeepsItsDataWhileKubernetesIsDown(t *testing.T) {
+	t.Parallel()
+
+	s := running(t, 1, 2, func(m *fleet.Machine) { m.AddPartitions("/dev/vdd", "xfs") })
+
+	const directory = "/opt/local-path-provisioner"
+
+	s.writeHostFile("node-02", directory+"/pvc-1/rows")
+	reinstall := []string{"--node", "node-02", "--reinstall", "node-02", "--no-drain"}
+	wantPlan(t, planned(t, s.Fleet, "prod", reinstall...), install.ActionHold, install.CauseVolumes)
+	wantPlan(t, planned(t, s.Fleet, "prod", append(reinstall, "--wipe-volumes", directory)...), install.ActionInstall, "")
+
+	printed := s.refusesTwice("wipe", "node-03", "--disk", "/dev/vdd")
+	s.wantHarmed()
+
+	s.runQuoted(printed, "--wipe-volumes", "--yes").says(t, exitDone)
+	if left := s.machine("node-03").LeftOn("/dev/vdd"); len(left) > 0 {
+		t.Errorf("node-03 still has %q", left)
+	}
+}

@@ -94,6 +94,9 @@ func (pl *planner) judgeWipe(ctx context.Context, p PlanNode, m *observation.Mac
 	case m.Volumes == nil:
 		p.Destroys = slices.Insert(p.Destroys, 0, "all of its system disk, including any user volume on it, and old system volumes on other disks; they cannot be read in advance")
 	}
+	if warning := preflight.WarnOfUnreadClaims(m); warning != "" {
+		p.Warnings = append(p.Warnings, warning)
+	}
 	if m.System == observation.Unproven && m.Powered() == observation.No {
 		p.Warnings = append(p.Warnings, "its BMC reports that it is off, so the Talos at its address may run on another machine; nothing is wiped while that Talos responds")
 	}

@@ -62,6 +62,22 @@ func NameData(m *observation.Machine, action Action, consent Consent) []string {
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
+// WarnOfUnreadClaims returns "" unless a job goes on although Kubernetes could not say which claims are on a member.
+func WarnOfUnreadClaims(m *observation.Machine) string {
+	return when(m.Claims != nil && m.Claims.Err != nil && hadPods(m), "its claims were not checked, because Kubernetes cannot be asked")
+}
+
+// hadPods reports whether a machine is a member that may have run workloads.
+func hadPods(m *observation.Machine) bool {
+	if m.Running.WrongPKI && m.Known.Seen.IsZero() { // it has come with the installation of another cluster
+		return false
+	}
+
+	hasBeenReady := m.Known.Installed() != "" && m.Known.Installing == nil && m.Known.Removed.IsZero()
+
+	return hasBeenReady || m.Listed == observation.Yes || m.Running.Kubernetes.Ready
+}
+
 func unnamedData(r request) (text, hint string) {
 	unnamed := slices.DeleteFunc(FindData(r.Machine, r.action, r.consent), func(d Data) bool { return r.accepts(d.Name) })
 	if len(unnamed) == 0 {
@@ -260,9 +276,7 @@ func (w wiped) findUnknown() (found []Data) {
 		return nil
 	}
 
-	hasBeenReady := w.Known.Installed() != "" && w.Known.Installing == nil && w.Known.Removed.IsZero()
-	hadPods := hasBeenReady || w.Listed == observation.Yes || w.Running.Kubernetes.Ready
-	isUnread := w.Claims.Err != nil && hadPods && !w.consent.WithoutKubernetes
+	isUnread := w.Claims.Err != nil && hadPods(w.Machine) && !w.consent.WithoutKubernetes
 	if isUnread && w.action != Configure {
 		for _, disk := range w.used {
 			found = append(found, Data{Name: disk, Text: fmt.Sprintf("any claim on %s, because Kubernetes cannot be asked (%v)", disk, w.Claims.Err)})
@@ -275,6 +289,7 @@ func (w wiped) findUnknown() (found []Data) {
 	const anyData = "any data in EPHEMERAL, because the node cannot list it, and "
 	switch {
 	case !isUnlisted, w.action == Wipe:
+	case w.Stale() != nil: // the restore that it has missed was confirmed to wipe EPHEMERAL
 	case isUnread:
 		found = append(found, Data{Name: ephemeral, Text: fmt.Sprintf(anyData+"Kubernetes cannot be asked (%v)", w.Claims.Err)})
 	case isStranger:

@@ -30,6 +30,10 @@ func (u *Upgrade) connectForClaims(ctx context.Context) (workloads.ClaimReader, 
 		return workloads.Of(given), nil
 	}
 
+	if u.Kubeconfig == "" && !slices.ContainsFunc(u.live.Members(), u.hasCredentials) {
+		return nil, nil //nolint:nilnil // the inventory only boots these machines, and knows no cluster
+	}
+
 	api, err := u.live.KubernetesWithin(ctx, u.Config.CallTimeout)
 	if err != nil && slices.ContainsFunc(u.live.Members(), func(n inventory.Node) bool { return n.IP == "" }) {
 		api, err = u.findKubernetes(ctx)
@@ -39,6 +43,13 @@ func (u *Upgrade) connectForClaims(ctx context.Context) (workloads.ClaimReader, 
 	}
 
 	return kubernetes.Upgrader{Cluster: api}.Workloads(), nil
+}
+
+// hasCredentials is also true if they cannot be read.
+func (u *Upgrade) hasCredentials(n inventory.Node) bool {
+	access, err := u.live.Access(n)
+
+	return access != nil || err != nil
 }
 
 // strandedNotes names the claims that a removal does not destroy, and that no pod can use afterwards.

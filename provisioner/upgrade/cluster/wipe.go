@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -102,8 +104,18 @@ func (w *Wipe) Plan(ctx context.Context) (web.WipePlan, error) {
 func (w *Wipe) commandWith(volumes []string) string {
 	request := w.request
 	request.WipeVolumes = strings.Join(volumes, ",")
+	request.NoDrain = request.NoDrain || w.lacksLease()
 
 	return commandline.OfWipe(request)
+}
+
+// lacksLease reports whether the wipe of a running node would fail at the cluster's Lease. It needs no drain, and so no more of
+// Kubernetes than that.
+func (w *Wipe) lacksLease() bool {
+	claims := w.machine.Claims
+	isUnreachable := claims != nil && !claims.Registered && errors.Is(claims.Err, kubernetes.ErrUnreachable)
+
+	return isUnreachable && w.machine.System == observation.Configured && !w.request.NoDrain && !w.request.Reboot
 }
 
 // planDisks adds the disks of the request to the consent.
@@ -133,6 +145,11 @@ func (w *Wipe) planGuards(ctx context.Context) ([]upgrade.Finding, error) {
 	found, err := w.guardFindings(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if w.lacksLease() {
+		f := upgrade.Find(upgrade.CodeKubernetesAPI, "", "%v", w.machine.Claims.Err)
+		f.Hint = "bring it back; --no-drain goes on without its Lease, and without a look at its claims"
+		found = append(found, f)
 	}
 	if _, busy := w.consent.Data.Split(w.machine); !busy.Reboot || len(busy.Disks) == 0 {
 		return found, nil
@@ -194,6 +211,9 @@ func (w *Wipe) describe(found []upgrade.Finding) web.WipePlan {
 	for _, text := range preflight.DescribeData(m, preflight.WipeData, w.consent) {
 		plan.Notes = append(plan.Notes, "this will be LOST: "+text)
 	}
+	if warning := preflight.WarnOfUnreadClaims(m); warning != "" {
+		plan.Notes = append(plan.Notes, warning)
+	}
 	plan.Notes = append(plan.Notes, data.Warnings(m)...)
 	if caveat := diskwipe.Caveat(data); caveat != "" {
 		plan.Notes = append(plan.Notes, caveat)
@@ -215,6 +235,8 @@ func (w *Wipe) remedy(found []upgrade.Finding) string {
 			r.Reboot = true
 		case f.Code == upgrade.Code(preflight.CodeVolumes) && m.VolumesErr == nil:
 			r.WipeVolumes = strings.Join(preflight.NameData(m, preflight.WipeData, w.consent), ",")
+		case f.Code == upgrade.CodeKubernetesAPI && w.lacksLease():
+			r.NoDrain = true
 		case f.Code == CodeWindow:
 			r.OutsideWindow = true
 		case f.Code == upgrade.CodeCheckFailed:
