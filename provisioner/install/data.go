@@ -85,6 +85,9 @@ func (p PlanNode) consentToData(consent preflight.Consent, request Request) pref
 	consent.Others, consent.NoWipe = request.scope.others, p.noWipe
 	consent.WithoutKubernetes = request.NoDrain || request.AcceptDataLoss || p.beforeEtcd
 	consent.Command = commandWithVolumes(p.node, request, p.Reinstall)
+	if p.Reinstall && !p.Manual {
+		consent.NoWipeCommand = reinstallCommand(p.node, Request{Until: UntilMaintenance})
+	}
 
 	// Nobody confirms an automatic plan. And after a refusal, the same command with --yes must not be enough.
 	consent.Shown = !request.Automatic && !p.heldForData
@@ -148,16 +151,22 @@ func (pm *permits) rereadClaims(ctx context.Context, m *observation.Machine, act
 	n.env.readClaims(ctx, n.Cluster, m)
 }
 
-// mayLookInstead reports whether a silent machine is booted without a wipe, because the request does not name the data that it
-// had. If it then reaches maintenance mode, it has no installation, as after the swap of its system disk.
-func (pl *planner) mayLookInstead(p PlanNode, m *observation.Machine, request Request) bool {
-	if m.System != observation.Silent || request.Until != UntilMaintenance || p.Manual {
-		return false
+// lookInstead lets a silent machine boot without a wipe, if the request does not name the data that it had. If it then reaches
+// maintenance mode, it has no installation, as after the swap of its system disk.
+func (pl *planner) lookInstead(p PlanNode, m *observation.Machine, request Request) PlanNode {
+	if m.System != observation.Silent || request.Until != UntilMaintenance || request.WipeDataDisks != "" || p.Manual {
+		return p
 	}
 
-	return slices.ContainsFunc(preflight.FindData(m, preflight.Reinstall, pl.consentOf(p, request)), func(d preflight.Data) bool {
-		return !slices.Contains(request.WipeVolumes, d.Name)
-	})
+	consent := pl.consentOf(p, request)
+	names := preflight.NameData(m, preflight.Reinstall, consent)
+
+	p.noWipe = slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(request.WipeVolumes, name) })
+	if p.noWipe {
+		p.Warnings = append(p.Warnings, "if it still has its old system disk, only this wipes it: `"+consent.Command(names)+"`")
+	}
+
+	return p
 }
 
 // wipes reports whether the node's network boot wipes its system disk.

@@ -80,7 +80,7 @@ func (pl *planner) judgeWipe(ctx context.Context, p PlanNode, m *observation.Mac
 	}
 	p.beforeEtcd = pl.awaitsFirstEtcd(ctx, m)
 	m.Declared, p.InstallDisk = declaredVolumes(p.config.Data()), m.InstallDisk
-	p.noWipe = pl.mayLookInstead(p, m, request)
+	p = pl.lookInstead(p, m, request)
 	if p = p.permitted(m, preflight.Reinstall, pl.consentOf(p, request)); p.failure != nil {
 		return pl.explainEtcdHold(p, m)
 	}

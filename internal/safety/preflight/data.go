@@ -105,10 +105,8 @@ func (r request) adviseOnData(unnamed []Data) string {
 		choose := advice.ClusterInit.Of(r.Node.Cluster).With("--install-disk", "auto")
 
 		return "if that is not the disk for Talos, correct its installDisk, as " + choose.Inline() + " does; otherwise " + accept
-	case r.action == Reinstall && r.System == observation.Silent && !r.Manual():
-		look := advice.Install.Of(r.Node.Cluster, r.Node.Name).With("--reinstall", r.Node.Name, "--until", "maintenance")
-
-		return "if its system disk has been replaced, run " + look.Inline() + "; otherwise " + accept
+	case r.action == Reinstall && r.System == observation.Silent && r.consent.NoWipeCommand != "":
+		return "if its system disk has been replaced, run `" + r.consent.NoWipeCommand + "`; otherwise " + accept
 	case slices.ContainsFunc(unnamed, func(d Data) bool { return d.detached }):
 		return "a detached volume is only rebuilt while a pod uses it, so attach it for the time of this job; or " + accept
 	}

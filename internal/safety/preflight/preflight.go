@@ -54,6 +54,8 @@ type Consent struct {
 	Volumes []string
 	// Command returns the job's command with another list of Volumes, for a refusal. It may be nil.
 	Command func(volumes []string) string
+	// NoWipeCommand is the command that boots a silent machine without a wipe. It is empty if that is not possible.
+	NoWipeCommand string
 	// Others are the other Nodes that the job wipes.
 	Others Others
 	// Shown means that a confirmed plan shows what is on the install disk of a new machine.
