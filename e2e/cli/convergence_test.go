@@ -104,7 +104,8 @@ func TestI21AManifestThatTalosCannotParseIsNamedByTheInstallationAndByHealth(t *
 	edit(t, f, "nodes/prod/_defaults.yaml", "talosconfig:", "configPatches: [../../p.yaml]\ntalosconfig:")
 	put(t, f, "p.yaml", `cluster: {inlineManifests: [{name: quotas, contents: "a: [b"}]}`)
 	s := upgradeSite{t, f}
-	s.provision("install", "--yes").says(t, exitDone, "k8s.ExtraManifestController")
+	edit(t, f, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 10s\n  readyTimeout: 20s")
+	s.provision("install", "--yes").says(t, exitFailed, "k8s.ExtraManifestController")
 	if report := s.verdictIs(health.Unhealthy, "controller-failing"); !strings.Contains(report.Check.Error, "quotas") {
 		t.Errorf("the manifest is not named: %s", report.Check.Error)
 	}

@@ -217,8 +217,9 @@ func TestI14ARunningClusterOutOfReachCostsOneReboot(t *testing.T) {
 	if diff := cmp.Diff(map[string]string{"node-01": "Held", "node-02": "Held", "node-03": "Held", "node-04": "Failed"}, states(last)); diff != "" {
 		t.Errorf("last states (-want +got):\n%s", diff)
 	}
-	if s.wantHarmed("node-04"); len(s.machine("node-04").Harms()) != 1 {
-		t.Errorf("node-04 suffered %+v, want one power cut", s.machine("node-04").Harms())
+	s.wantHarmed("node-04")
+	if harms := s.machine("node-04").Harms(); len(harms) != 2 || harms[1].Ran != "" || harms[1].Wipe != "" {
+		t.Errorf("node-04 suffered %+v, want one power cut of its system, and one of the halted Talos", harms)
 	}
 }
 

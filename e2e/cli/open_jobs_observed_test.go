@@ -185,7 +185,7 @@ func TestI29AnInstallationEndsWhenItsNodeTurnsOutToBeAMember(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	s.provision("install", "--node", "node-01", "--yes").says(t, exitFailed)
+	s.provision("install", "--node", "node-01", "--yes").says(t, exitDone)
 
 	wantOpenInstall(t, s.Fleet)
 }

@@ -85,6 +85,7 @@ func TestDataDisksThatCannotBeReadAreWipedAfterAStopInMaintenance(t *testing.T) 
 	s := running(t, 1, 1, (*fleet.Machine).AddUsedDisks)
 	s.provision("bmc", "power", "off", "--node", "node-02", "--yes").says(t, exitDone)
 	command := []string{"install", "--node", "node-02", "--reinstall", "node-02", "--until", "maintenance", "--wipe-data-disks=zeroes"}
+	command = append(command, "--wipe-volumes", "EPHEMERAL") // this fleet has no Kubernetes API
 	confirmed := slices.Concat(command, []string{"--yes"})
 	refused := s.provision(confirmed...)
 	refused.says(t, exitRefused, "cannot be read")

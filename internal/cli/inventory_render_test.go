@@ -53,7 +53,7 @@ func TestRenderWritesBothFilesOfABootServer(t *testing.T) {
 
 	ipxe := run("--format", "ipxe", "--cluster", "prod")
 	if ipxe.status != exitDone || !strings.Contains(ipxe.out, "iseq ${board-serial} B1 && set by-board node_prod_a ||\n") ||
-		!strings.Contains(ipxe.out, "\nkernel http://mirror.example/image/376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba/v1.13.9/kernel-amd64 initrd=initramfs.xz talos.platform=metal slab_nomerge pti=on || goto failed\n") ||
+		!strings.Contains(ipxe.out, "\nkernel http://mirror.example/image/376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba/v1.13.9/kernel-amd64 initrd=initramfs.xz talos.platform=metal slab_nomerge pti=on talos.halt_if_installed=1 || goto failed\n") ||
 		strings.Contains(ipxe.out, "S9ABC") {
 		t.Errorf("status %d:\n%s%s", ipxe.status, ipxe.out, ipxe.err)
 	}
