@@ -37,10 +37,10 @@ func TestI31ANodeThatIsOffLosesItsDirectoriesOnlyIfTheyAreNamed(t *testing.T) {
 					m.install(installation{cluster: "a", hostname: n.Name, address: m.address, version: inventoryVersion})
 				}
 
-				inEphemeral := func(name string, kind talos.VolumeKind) record.Volume {
-					return record.Volume{Name: name, Kind: string(kind), Disk: firstDisk, Device: firstDisk + "4"}
+				inEphemeral := func(name string, kind talos.VolumeKind) record.LayoutVolume {
+					return record.LayoutVolume{Name: name, Kind: string(kind), Disk: firstDisk, Device: firstDisk + "4"}
 				}
-				volumes := []record.Volume{inEphemeral("EPHEMERAL", talos.SystemVolume), inEphemeral(directory, talos.UserVolume)}
+				volumes := []record.LayoutVolume{inEphemeral("EPHEMERAL", talos.SystemVolume), inEphemeral(directory, talos.UserVolume)}
 
 				c := l.open()
 				known := store.Machine{

@@ -39,7 +39,7 @@ func (o *Observer) readVolumes(ctx context.Context, m *Machine) {
 func (m *Machine) Layout() record.Layout {
 	layout := record.Layout{Seen: m.At.UTC(), SystemDisk: m.SystemDisk}
 	for _, v := range m.Volumes {
-		layout.Volumes = append(layout.Volumes, record.Volume{
+		layout.Volumes = append(layout.Volumes, record.LayoutVolume{
 			Name: v.Name, Kind: string(v.Kind), Disk: v.Disk, Device: v.Device, Mount: v.Mount, LockedToState: v.LockedToState,
 		})
 	}
