@@ -7,14 +7,12 @@ const (
 	updateJobID    = "JobR000001-Update"
 )
 
-// updateStyle is how a BMC shows a running firmware update.
+// updateStyle is how a BMC shows a running firmware update. The zero value is a running task with the update's name.
 type updateStyle int
 
 const (
-	// updateAsTask is a running task with the update's name.
-	updateAsTask updateStyle = iota
 	// updateAsFlashState is that of an iLO, which only shows an update in its UpdateService.
-	updateAsFlashState
+	updateAsFlashState updateStyle = iota + 1
 	// updateAsIBMCTask has a misspelt name, and one object for its Messages (a dump in the notes of utool, a client of iBMC).
 	updateAsIBMCTask
 	// updateAsJob completes the task, and hands the work to a job (DMTF's Update registry, OperationTransitionedToJob;
@@ -35,7 +33,7 @@ func (s *Service) describeUpdateTask() Document {
 
 	switch s.profile.reports.update {
 	case updateAsIBMCTask:
-		d["Name"] = "Upgarde Task"
+		d["Name"] = "Upgarde Task" //nolint:misspell // as the iBMC spells it
 		d["Messages"] = Document{"MessageId": "iBMC.1.0.FirmwareUpgradeComponent", "Message": "Upgrading the Motherboard CPLD."}
 		d["Oem"] = Document{"Huawei": Document{"TaskPercentage": "40%"}}
 	case updateAsJob:

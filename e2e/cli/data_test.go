@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
@@ -145,7 +146,7 @@ func TestI31ARunningNodeKeepsItsDataWhileKubernetesIsDown(t *testing.T) {
 	const directory = "/opt/local-path-provisioner"
 
 	s.writeHostFile("node-02", directory+"/pvc-1/rows")
-	reinstall := []string{"--node", "node-02", "--reinstall", "node-02", "--no-drain"}
+	reinstall := strings.Fields("--node node-02 --reinstall node-02 --no-drain")
 	wantPlan(t, planned(t, s.Fleet, "prod", reinstall...), install.ActionHold, install.CauseVolumes)
 	wantPlan(t, planned(t, s.Fleet, "prod", append(reinstall, "--wipe-volumes", directory)...), install.ActionInstall, "")
 

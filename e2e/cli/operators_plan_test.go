@@ -114,7 +114,7 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 		s.awaitBudgets()
 
 		const two = "node-[02-03]"
-		all := []string{"--node", workers, "--reinstall", workers}
+		all := strings.Fields("--node " + workers + " --reinstall " + workers)
 		wantPlan(t, planned(t, s.Fleet, "prod", "--node", two, "--reinstall", two), install.ActionInstall, "")
 		wantPlan(t, planned(t, s.Fleet, "prod", all...), install.ActionHold, install.CauseVolumes)
 		wantPlan(t, planned(t, s.Fleet, "prod", append(all, "--wipe-volumes", "longhorn-clients/pvc-detached")...), install.ActionInstall, "")

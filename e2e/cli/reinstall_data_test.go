@@ -84,8 +84,8 @@ func TestDataDisksThatCannotBeReadAreWipedAfterAStopInMaintenance(t *testing.T) 
 	t.Parallel()
 	s := running(t, 1, 1, (*fleet.Machine).AddUsedDisks)
 	s.provision("bmc", "power", "off", "--node", "node-02", "--yes").says(t, exitDone)
-	command := []string{"install", "--node", "node-02", "--reinstall", "node-02", "--until", "maintenance", "--wipe-data-disks=zeroes"}
-	command = append(command, "--wipe-volumes", "EPHEMERAL") // this fleet has no Kubernetes API
+	// This fleet has no Kubernetes API, so EPHEMERAL needs its name.
+	command := []string{"install", "--node", "node-02", "--reinstall", "node-02", "--until", "maintenance", "--wipe-data-disks=zeroes", "--wipe-volumes", "EPHEMERAL"}
 	confirmed := slices.Concat(command, []string{"--yes"})
 	refused := s.provision(confirmed...)
 	refused.says(t, exitRefused, "cannot be read")

@@ -90,6 +90,11 @@ func (nb *networkBoot) looksHalted() bool {
 	return !nb.refusesSince.IsZero() && time.Since(nb.refusesSince) >= max(shortestHalt, nb.node.bootTimeout()/haltShare)
 }
 
+// isExplainedByHalt reports whether a halt is the likeliest reason for a failed boot.
+func (nb *networkBoot) isExplainedByHalt(cause Cause) bool {
+	return nb.looksHalted() || cause == CauseMedium && nb.node.haltsIfInstalled()
+}
+
 const haltedMessage = "it refuses connections to the Talos API, as it does if Talos has halted at an installation on its disk"
 
 // followHalt ends a boot that looks halted before its timeout. It does that once, and only if a machine that is just slow has

@@ -191,15 +191,23 @@ func (pl *planner) judgeInterrupted(p PlanNode, m *observation.Machine, request 
 			return p
 		}
 	}
-	switch {
-	case r.NoWipe:
-	case wipes && p.Destroys == nil:
-		p.Destroys = []string{"all of its system disk, as that run was allowed to"}
-	case p.Reinstall && !wipes:
-		reason += describeOrderedWipe(r)
+	if p.Reinstall && !r.NoWipe {
+		p, reason = describeResumedWipe(p, r, wipes, reason)
 	}
 	p.record = r
 	return p.decide(ActionResume, reason)
+}
+
+// describeResumedWipe says whether the wipe of an interrupted run is still due.
+func describeResumedWipe(p PlanNode, r store.Node, isDue bool, reason string) (PlanNode, string) {
+	if !isDue {
+		return p, reason + describeOrderedWipe(r)
+	}
+	if p.Destroys == nil {
+		p.Destroys = []string{"all of its system disk, as that run was allowed to"}
+	}
+
+	return p, reason
 }
 
 // describeOrderedWipe only counts maintenance mode as proof, because the machine may have missed its wipe script.

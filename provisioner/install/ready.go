@@ -233,15 +233,26 @@ func (jn *join) readyFailed(ctx context.Context) (transition, error) {
 			", its time servers, the cluster's endpoint and the flags of the API server; " +
 			talosctl("logs", "controller-runtime") + " has Talos' errors; after a correction, " +
 			advice.Install.Of(n.Cluster).Inline() + " continues"
-	case !jn.waiting.nodeNotReady && len(jn.ailments) > 0: // no CNI is missing
-	case !n.env.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
-		failure.Hint = "the machine configs leave the CNI to the bootstrap steps: see " + advice.Bootstrap.Of(n.Cluster).With("--dry-run").Inline() + ", check the CNI's pods and retry"
-	case !n.env.bringsNetwork(n.Cluster):
-		failure.Hint = "the machine configs install no CNI, without which no node is Ready: install one, with the kubeconfig of " + advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
-	case n.config.NetworkFromManifests() && jn.waiting.nodeNotReady:
-		failure.Hint = "the CNI may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of " + advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
+	case jn.waiting.nodeNotReady || len(jn.ailments) == 0:
+		failure.Hint = jn.adviseOnCNI()
 	}
 	return transition{}, failure
+}
+
+// adviseOnCNI returns "" if the cluster's configs install their own.
+func (jn *join) adviseOnCNI() string {
+	n := jn.node
+
+	switch {
+	case !n.env.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
+		return "the machine configs leave the CNI to the bootstrap steps: see " + advice.Bootstrap.Of(n.Cluster).With("--dry-run").Inline() + ", check the CNI's pods and retry"
+	case !n.env.bringsNetwork(n.Cluster):
+		return "the machine configs install no CNI, without which no node is Ready: install one, with the kubeconfig of " + advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
+	case n.config.NetworkFromManifests() && jn.waiting.nodeNotReady:
+		return "the CNI may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of " + advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
+	}
+
+	return ""
 }
 
 func isAboutStaticPod(f health.Finding) bool { return health.IsAboutStaticPod(f.Code, f.Subject) }

@@ -94,15 +94,7 @@ func (pl *planner) judgeWipe(ctx context.Context, p PlanNode, m *observation.Mac
 	case m.Volumes == nil:
 		p.Destroys = slices.Insert(p.Destroys, 0, "all of its system disk, including any user volume on it, and old system volumes on other disks; they cannot be read in advance")
 	}
-	if warning := preflight.WarnOfUnreadClaims(m); warning != "" {
-		p.Warnings = append(p.Warnings, warning)
-	}
-	if m.System == observation.Unproven && m.Powered() == observation.No {
-		p.Warnings = append(p.Warnings, "its BMC reports that it is off, so the Talos at its address may run on another machine; nothing is wiped while that Talos responds")
-	}
-	if isOlder(p.node.TalosVersion, m.Running.Version) {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("it runs Talos %s, and will get the older %s from the inventory: fix talosVersion to keep its version", m.Running.Version, p.node.TalosVersion))
-	}
+	p.Warnings = append(p.Warnings, warnOfWipe(p, m)...)
 	switch {
 	case m.Role == observation.UnknownRole:
 		p.Warnings = append(p.Warnings, "its role is unknown, so it may be a control plane, and etcd was not checked")
@@ -122,6 +114,21 @@ func (pl *planner) judgeWipe(ctx context.Context, p PlanNode, m *observation.Mac
 		reason = append(reason, unknown)
 	}
 	return p.decide(ActionInstall, strings.Join(reason, "; "))
+}
+
+// warnOfWipe says what is doubtful about the machine, whatever its role is.
+func warnOfWipe(p PlanNode, m *observation.Machine) (warnings []string) {
+	if warning := preflight.WarnOfUnreadClaims(m); warning != "" {
+		warnings = append(warnings, warning)
+	}
+	if m.System == observation.Unproven && m.Powered() == observation.No {
+		warnings = append(warnings, "its BMC reports that it is off, so the Talos at its address may run on another machine; nothing is wiped while that Talos responds")
+	}
+	if isOlder(p.node.TalosVersion, m.Running.Version) {
+		warnings = append(warnings, fmt.Sprintf("it runs Talos %s, and will get the older %s from the inventory: fix talosVersion to keep its version", m.Running.Version, p.node.TalosVersion))
+	}
+
+	return warnings
 }
 
 // isOlder reports whether both versions are known, and the first one is older.

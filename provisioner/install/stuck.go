@@ -121,7 +121,7 @@ func (nb *networkBoot) bootHint(cause Cause) string {
 		hint = ipxeHint
 	case cause == CauseNoScript && heard && n.trace.observed().tftp == "":
 		hint = cmp.Or(last.advise(n.trace.observed().stage), hint)
-	case nb.looksHalted() || cause == CauseMedium && n.haltsIfInstalled():
+	case nb.isExplainedByHalt(cause):
 		hint = "its kernel argument " + commandline.HaltName + " makes Talos halt if its disk has an installation, which only --reinstall wipes; otherwise " + hint
 	case cause == CauseKernelNeverCameUp && (!heard || last.Class != dhcp.ClassPlain):
 		hint += "; " + firmwareHint + " (" + wording.ManualURL("upgrades.md#add-a-system-extension") + ")"

@@ -102,7 +102,7 @@ func TestALastReplicaOnlyLetsItsNodeGoIfItStopsInTheDrain(t *testing.T) {
 		"its pod is bound to elsewhere":  {[]string{used, user("nodeName: w-2, nodeSelector: {only: there}")}, false},
 		"the only node has three wanted": {[]string{volume("3", "attached", "degraded"), storageNode("w-1")}, true},
 	} {
-		objects := append(tt.objects, runningReplica("w-1"))
+		objects := append([]string{runningReplica("w-1")}, tt.objects...)
 
 		strict := operators.NewEvictions(with(objects...)).Judge(t.Context(), manager).Never
 		if strict == "" || strings.Contains(strict, lenient) != tt.stops {

@@ -82,7 +82,9 @@ func (s scene) loses() bool {
 		return false
 	}
 
-	return !(s.data.rebuilt && s.job.drains && s.state == running)
+	isRebuiltInTurn := s.data.rebuilt && s.job.drains && s.state == running
+
+	return !isRebuiltInTurn
 }
 
 // isNamed reports whether the command, with these values of --wipe-volumes, says that the data may be lost.

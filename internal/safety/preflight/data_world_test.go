@@ -53,8 +53,8 @@ func foreign(format string) talos.Volume {
 
 func listDataKinds() []dataKind {
 	userVolume := talos.Volume{Name: "archive", ID: "u-archive", Kind: talos.UserVolume}
-	local := func(path string) []string { return []string{localVolume("w-1", "local: {path: "+path+"}")} }
-	byDriver := []string{localVolume("w-1", "csi: {driver: topolvm.io, volumeHandle: x}")}
+	local := func(path string) []string { return []string{localVolume("local: {path: "+path+"}")} }
+	byDriver := []string{localVolume("csi: {driver: topolvm.io, volumeHandle: x}")}
 
 	return []dataKind{
 		{name: "a user volume", disk: dataDisk, copies: 1, known: "archive", partition: userVolume},
@@ -81,10 +81,10 @@ func listDataKinds() []dataKind {
 	}
 }
 
-func localVolume(node, source string) string {
+func localVolume(source string) string {
 	return `apiVersion: v1, kind: PersistentVolume, metadata: {name: pvc-1}, status: {phase: Bound},
 		spec: {claimRef: {namespace: shop, name: orders}, ` + source + `, nodeAffinity: {required: {nodeSelectorTerms: [
-			{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [host-` + node + `]}]}]}}}`
+			{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [host-w-1]}]}]}}}`
 }
 
 func sharedVolume() string {
@@ -133,7 +133,7 @@ func longhornNode(node, ready string) string {
 
 func postgres(name string, instances int) dataKind {
 	kind := dataKind{name: name, disk: systemDisk, copies: instances, rebuilt: instances > 1, known: claimName, parent: "/var/openebs"}
-	kind.objects = []string{localVolume("w-1", "local: {path: /var/openebs/local/pvc-1}"), labelledClaim("cnpg.io/cluster: pg")}
+	kind.objects = []string{localVolume("local: {path: /var/openebs/local/pvc-1}"), labelledClaim("cnpg.io/cluster: pg")}
 	for _, node := range workers[:instances] {
 		kind.objects = append(kind.objects, readyPod(node, "cnpg.io/cluster: pg, cnpg.io/podRole: instance"))
 	}
@@ -144,7 +144,7 @@ func postgres(name string, instances int) dataKind {
 func ceph(name string, copies int, health string) dataKind {
 	kind := dataKind{name: name, disk: dataDisk, copies: copies, rebuilt: copies > 1, known: claimName, partition: foreign("lvm2-pv")}
 	kind.objects = []string{
-		localVolume("w-1", "local: {path: "+dataDisk+"}"), labelledClaim("ceph.rook.io/DeviceSet: set1"),
+		localVolume("local: {path: "+dataDisk+"}"), labelledClaim("ceph.rook.io/DeviceSet: set1"),
 		`apiVersion: ceph.rook.io/v1, kind: CephCluster, metadata: {namespace: shop, name: main},
 			status: {ceph: {lastChecked: "2020-01-01T00:00:00Z", details: {` + health + `}}}`,
 	}
