@@ -124,7 +124,7 @@ func (s claimSet) addPostgres(ctx context.Context, c Cluster) error {
 
 	return s.eachLocalClaim(ctx, c, cluster, func(pvc *corev1.PersistentVolumeClaim, claim *workloads.Claim) {
 		claim.Kind = "a volume of CloudNativePG"
-		addPeers(claim, pods, func(pod *corev1.Pod) bool {
+		s.addPeers(claim, pods, func(pod *corev1.Pod) bool {
 			return pod.Namespace == pvc.Namespace && pod.Labels[cluster] == pvc.Labels[cluster]
 		})
 	})
@@ -147,7 +147,7 @@ func (s claimSet) addCeph(ctx context.Context, c Cluster) error {
 			}
 
 			claim.Kind = "a volume of Rook"
-			addPeers(claim, pods, func(pod *corev1.Pod) bool { return pod.Namespace == pvc.Namespace && pod.Labels["app"] == app })
+			s.addPeers(claim, pods, func(pod *corev1.Pod) bool { return pod.Namespace == pvc.Namespace && pod.Labels["app"] == app })
 			claim.Needed = len(claim.Copies) - 1
 		}))
 	}
@@ -196,7 +196,7 @@ func (s claimSet) eachLocalClaim(
 }
 
 // addPeers gives a claim a copy on each further Node with a Ready pod that replicates its data.
-func addPeers(claim *workloads.Claim, pods []corev1.Pod, replicates func(*corev1.Pod) bool) {
+func (s claimSet) addPeers(claim *workloads.Claim, pods []corev1.Pod, replicates func(*corev1.Pod) bool) {
 	claim.Replicated, claim.Detached = true, false
 
 	for i := range pods {
@@ -207,7 +207,7 @@ func addPeers(claim *workloads.Claim, pods []corev1.Pod, replicates func(*corev1
 		isCounted := slices.ContainsFunc(claim.Copies, func(c workloads.Copy) bool { return c.Node == pod.Spec.NodeName })
 
 		if isReady && !isCounted && replicates(pod) {
-			claim.Copies = append(claim.Copies, workloads.Copy{Node: pod.Spec.NodeName, Current: true})
+			claim.Copies = append(claim.Copies, workloads.Copy{Node: pod.Spec.NodeName, Current: s.isReady(pod.Spec.NodeName), OfPeer: true})
 		}
 	}
 }

@@ -42,6 +42,8 @@ type Copy struct {
 	Path string
 	// Current is false if it cannot be relied on, because it is outdated or its Node is down. It may still be the best that is left.
 	Current bool
+	// OfPeer means that it is in another claim, whose pod replicates the data.
+	OfPeer bool
 	// Confirmed is when it was last seen. It is zero for a copy that is in use.
 	Confirmed time.Time
 }

@@ -20,8 +20,9 @@ type Claims struct {
 	All []workloads.Claim
 	// HostPaths are where its pods write. They are only read if its Talos cannot list its directories.
 	HostPaths []string
-	// Err says why some or all of this is missing.
-	Err error
+	// Err says why some or all of this is missing. APIFails means that there is a kubeconfig, with which not even the Nodes can be read.
+	Err      error
+	APIFails bool
 }
 
 // ClaimSource connects to the Kubernetes API of one cluster. It returns nil if the client cannot read claims.
@@ -46,6 +47,7 @@ func ReadClaims(ctx context.Context, connect ClaimSource, state *store.Store, ob
 
 	for _, m := range observed {
 		m.Claims = m.selectClaims(read, err)
+		m.Claims.APIFails = api != nil && read.Nodes == nil && !errors.Is(err, workloads.ErrForbidden)
 		if m.Claims.Registered && m.System != Configured {
 			paths, failure := api.ListHostPaths(ctx, m.Claims.Node)
 			m.Claims.HostPaths, m.Claims.Err = paths, errors.Join(err, failure)
@@ -59,7 +61,7 @@ func (m *Machine) selectClaims(read workloads.Claims, err error) *Claims {
 	own := &Claims{Node: cmp.Or(registered, m.Running.Kubernetes.Name, m.Node.Name), Registered: registered != "", Err: err}
 
 	for _, claim := range read.All {
-		if slices.ContainsFunc(claim.Copies, func(c workloads.Copy) bool { return c.Node == own.Node }) {
+		if slices.ContainsFunc(claim.Copies, func(c workloads.Copy) bool { return c.Node == own.Node && !c.OfPeer }) {
 			own.All = append(own.All, claim)
 		}
 	}

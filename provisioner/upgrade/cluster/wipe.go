@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,7 +17,6 @@ import (
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -113,7 +111,7 @@ func (w *Wipe) commandWith(volumes []string) string {
 // Kubernetes than that.
 func (w *Wipe) lacksLease() bool {
 	claims := w.machine.Claims
-	isUnreachable := claims != nil && !claims.Registered && errors.Is(claims.Err, kubernetes.ErrUnreachable)
+	isUnreachable := claims != nil && claims.Err != nil && claims.APIFails
 
 	return isUnreachable && w.machine.System == observation.Configured && !w.request.NoDrain && !w.request.Reboot
 }
