@@ -282,7 +282,9 @@ func (w wiped) findUnknown() (found []Data) {
 	}
 
 	isUnlisted := w.System != observation.Configured && w.consent.Installation == "" && slices.ContainsFunc(w.lost, isEphemeral)
-	isStranger := w.Claims.Registered && !w.Known.HasBeenInstalled()
+	// The removal of a dead member deletes its Node, and adds nothing about its disks to the state.
+	isOnlyRemoved := !w.Known.Removed.IsZero() && w.Known.Installed() != "" && w.Known.Seen.IsZero() && w.Known.Layout.Seen.IsZero()
+	isStranger := w.Claims.Registered && !w.Known.HasBeenInstalled() || isOnlyRemoved
 
 	const anyData = "any data in EPHEMERAL, because the node cannot list it, and "
 	switch {
@@ -291,7 +293,7 @@ func (w wiped) findUnknown() (found []Data) {
 	case isUnread:
 		found = append(found, Data{Name: ephemeral, Text: fmt.Sprintf(anyData+"Kubernetes cannot be asked (%v)", w.Claims.Err)})
 	case isStranger:
-		found = append(found, Data{Name: ephemeral, Text: anyData + "the state has no record of this member"})
+		found = append(found, Data{Name: ephemeral, Text: anyData + "the state has no record of its volumes"})
 	}
 
 	return found

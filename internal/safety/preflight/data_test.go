@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
@@ -349,5 +350,34 @@ func TestI16AFirstInstallationReplacesOnlyASystemOrWhatItsPlanHasShown(t *testin
 		if _, refusals := preflight.Check(s.observe(t), preflight.Configure, preflight.Consent{Shown: tt.shown}); (refusals == nil) != tt.passes {
 			t.Errorf("%s: refused for %q", name, refusals)
 		}
+	}
+}
+
+func TestI14TheRemovalOfADeadNodeLiftsNoRefusal(t *testing.T) {
+	t.Parallel()
+
+	s := scene{job: destructiveJob{action: preflight.Reinstall, nodes: 1, disks: []string{systemDisk}}, state: off, known: true}
+	m := s.observe(t)
+	m.Known.Layout, m.Known.Removed = record.Layout{}, time.Now()
+	m.Claims = &observation.Claims{Node: m.Node.Name}
+
+	if named, _ := follow(m, s.job.action, s.consent(m)); !slices.Equal(named, []string{"EPHEMERAL"}) {
+		t.Errorf("the wipe needs %q", named)
+	}
+}
+
+func TestI14ADatabaseInstanceOnANodeThatIsDownIsNoCopy(t *testing.T) {
+	t.Parallel()
+
+	s := scene{job: destructiveJob{action: preflight.Remove, nodes: 1, disks: []string{systemDisk}}, data: postgres("two", 2), state: running}
+	own, peer := s.observe(t), s.observe(t)
+	peer.Node.Name, peer.Running.Kubernetes.Name = "w-2", "w-2"
+	observation.ReadClaims(t.Context(), newKubeAPI(s.data, "w-2").connect, nil, own, peer)
+
+	if named, _ := follow(own, s.job.action, s.consent(own)); !slices.Contains(named, claimName) {
+		t.Errorf("the removal needs %q", named)
+	}
+	if len(peer.Claims.All) > 0 {
+		t.Errorf("the node of the other instance has %+v", peer.Claims.All)
 	}
 }

@@ -53,7 +53,7 @@ func foreign(format string) talos.Volume {
 
 func listDataKinds() []dataKind {
 	userVolume := talos.Volume{Name: "archive", ID: "u-archive", Kind: talos.UserVolume}
-	local := func(path string) []string { return []string{localVolume("local: {path: "+path+"}")} }
+	local := func(path string) []string { return []string{localVolume("local: {path: " + path + "}")} }
 	byDriver := []string{localVolume("csi: {driver: topolvm.io, volumeHandle: x}")}
 
 	return []dataKind{
@@ -144,7 +144,7 @@ func postgres(name string, instances int) dataKind {
 func ceph(name string, copies int, health string) dataKind {
 	kind := dataKind{name: name, disk: dataDisk, copies: copies, rebuilt: copies > 1, known: claimName, partition: foreign("lvm2-pv")}
 	kind.objects = []string{
-		localVolume("local: {path: "+dataDisk+"}"), labelledClaim("ceph.rook.io/DeviceSet: set1"),
+		localVolume("local: {path: " + dataDisk + "}"), labelledClaim("ceph.rook.io/DeviceSet: set1"),
 		`apiVersion: ceph.rook.io/v1, kind: CephCluster, metadata: {namespace: shop, name: main},
 			status: {ceph: {lastChecked: "2020-01-01T00:00:00Z", details: {` + health + `}}}`,
 	}
