@@ -65,7 +65,7 @@ func TestI24AControlPlaneThatDiesInAnotherNodesTurnIsReplacedBeforeTheRolloutGoe
 	s.remove("node-02", "--dead", "--yes").says(t, exitRefused)
 	s.remove("node-03", "--dead", "--yes").says(t, exitDone)
 	s.provision("release", "node-03").says(t, exitDone)
-	s.provision("install", "--node", "node-03", "--reinstall", "node-03", "--yes").says(t, exitDone)
+	s.provision("install", "--node", "node-03", "--reinstall", "node-03", "--wipe-volumes", "EPHEMERAL", "--yes").says(t, exitDone)
 	s.wantCordoned("node-04")
 
 	s.provision("resume", "--yes").says(t, exitDone)
