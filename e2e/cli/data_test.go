@@ -158,3 +158,43 @@ func TestI31ARunningNodeKeepsItsDataWhileKubernetesIsDown(t *testing.T) {
 		t.Errorf("node-03 still has %q", left)
 	}
 }
+
+func TestI31SkippingTheDrainAcceptsNoLossWhileKubernetesIsDown(t *testing.T) {
+	t.Parallel()
+
+	s := running(t, 1, 2, func(m *fleet.Machine) { m.AddPartitions("/dev/vdd", "xfs") })
+	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
+	s.undergo("node-03", fleet.PowerLoss)
+
+	s.refusesTwice(strings.Fields("wipe node-02 --disk /dev/vdd --no-drain")...)
+	silent := s.refusesTwice(strings.Fields("install --node node-03 --reinstall node-03 --no-drain")...)
+	withDisks := s.refusesTwice(strings.Fields("install --node node-02 --reinstall node-02 --wipe-data-disks --no-drain")...)
+	s.wantWipes(0, 0)
+	if len(s.machine("node-02").LeftOn("/dev/vdd")) == 0 {
+		t.Fatal("node-02 has lost its data disk")
+	}
+
+	s.runQuoted(silent, "EPHEMERAL", "--yes").says(t, exitDone)
+	s.runQuoted(withDisks, "/dev/vdd", "--yes").says(t, exitDone)
+	s.wantWipes(2, 1) // the data disk counts too
+}
+
+func TestTheCommandThatNamesAClaimAlsoOverwritesACephLabel(t *testing.T) {
+	t.Parallel()
+
+	s := newUpgradeSite(t, fleet.Config{
+		Kubernetes: true, TalosVersion: after, PerChassis: 1, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 2}},
+		Adjust: func(m *fleet.Machine) { m.AddFormat("/dev/vdd", talosnode.Bluestore) },
+	})
+	edit(t, s.Fleet, "provision.yaml", "minRebootInterval: 10s", "minRebootInterval: 1ms")
+
+	for node, command := range map[string]string{
+		"node-02": "remove node-02 --wipe-data-disks --to-maintenance --accept-dhcp",
+		"node-03": "install --node node-03 --reinstall node-03 --wipe-data-disks",
+	} {
+		s.addClaim(node, "/dev/vdd")
+
+		printed := s.refusesTwice(strings.Fields(command)...)
+		s.runQuoted(printed, "--wipe-volumes", "--yes").says(t, exitDone)
+	}
+}

@@ -8,7 +8,28 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/inventory/schematic"
+	"github.com/talos-provision/provision/pxe/assets"
 )
+
+// useBareSchematicID gives a node a schematic whose content only the factory has.
+func useBareSchematicID(t *testing.T, f *fleet.Fleet, node string) {
+	t.Helper()
+
+	var content schematic.Schematic
+	content.Customization.ExtraKernelArgs = []string{"mitigations=auto"}
+
+	id, err := content.ID()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := assets.Register(t.Context(), nil, f.FactoryURL(), content); err != nil {
+		t.Fatal(err)
+	}
+
+	edit(t, f, "nodes/prod/"+node+".yaml", "install: true", "install: true\nschematicID: "+id)
+	edit(t, f, "configs/prod/"+node+".yaml", fleet.VanillaSchematic, id)
+}
 
 func TestI31AClusterThatIsOffKeepsItsTalosWhenTheStateIsLost(t *testing.T) {
 	t.Parallel()
@@ -16,9 +37,12 @@ func TestI31AClusterThatIsOffKeepsItsTalosWhenTheStateIsLost(t *testing.T) {
 
 	f := startFleet(t, fleet.Config{
 		Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}, MachineConfigs: true, RegisterSchematics: true, TimeScale: 0.01,
-		Adjust: func(m *fleet.Machine) { m.SecureBoot = m.Name == "node-04" },
+		Adjust: func(m *fleet.Machine) { m.SecureBoot = m.Name == "node-03" || m.Name == "node-04" },
 	})
+	edit(t, f, "configs/prod/node-03.yaml", "metal-installer/", "metal-installer-secureboot/")
 	edit(t, f, "configs/prod/node-04.yaml", "metal-installer/", "metal-installer-secureboot/")
+	useBareSchematicID(t, f, "node-03")
+
 	installed, _ := provisionCluster(t, f, "prod")
 	installed.says(t, exitDone)
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -102,6 +103,24 @@ func TestI29ARepetitionThatAcceptsALossOnlyWipesTheNodeThatWasHeldForIt(t *testi
 	s.provision(strings.Fields(reinstallWorkers+" --wipe-volumes cache")...).says(t, exitDone)
 	s.wantWipes(1, 1)
 	wantOpenInstall(t, s.Fleet)
+}
+
+func TestI15ARetriedReinstallationNeverWipesTheMachineThatHasTakenTheName(t *testing.T) {
+	t.Parallel()
+
+	s := failSecondReinstall(t)
+	reinstall := strings.Fields("install --node node-03 --reinstall node-03 --no-drain")
+
+	swapFiles(t, s.Fleet, "prod/node-02.yaml", "prod/node-03.yaml")
+	swapFiles(t, s.Fleet, "../configs/prod/node-02.yaml", "../configs/prod/node-03.yaml")
+	edit(t, s.Fleet, "configs/prod/node-02.yaml", "hostname: node-03", "hostname: node-02")
+	edit(t, s.Fleet, "configs/prod/node-03.yaml", "hostname: node-02", "hostname: node-03")
+
+	printed := s.refusesTwice(reinstall...)
+	s.wantWipes(1, 0)
+
+	s.runQuoted(printed, "--abandon", "--yes").says(t, exitDone)
+	wantPlan(t, planned(t, s.Fleet, "prod", reinstall[1:]...), install.ActionInstall, "")
 }
 
 func TestI29ANodeThatWasReadyTooLateIsNotWipedAgain(t *testing.T) {

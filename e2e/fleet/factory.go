@@ -60,6 +60,7 @@ func startFactory(ctx context.Context, address netip.Addr, config Config) (*fact
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /image/{schematic}/{version}/{name}", f.serve)
 	mux.HandleFunc("POST /schematics", f.register)
+	mux.HandleFunc("GET /schematics/{schematic}", f.serveSchematic)
 	mux.HandleFunc("GET /versions", func(w http.ResponseWriter, r *http.Request) {
 		if len(config.Releases) == 0 {
 			http.NotFound(w, r)
@@ -92,6 +93,18 @@ func (f *factory) register(w http.ResponseWriter, r *http.Request) {
 	f.mu.Unlock()
 	w.WriteHeader(http.StatusCreated)
 	_, _ = fmt.Fprintf(w, `{"id": %q}`, id)
+}
+
+// serveSchematic answers as in docs/api.md of siderolabs/image-factory v1.9.1.
+func (f *factory) serveSchematic(w http.ResponseWriter, r *http.Request) {
+	text := f.text(r.PathValue("schematic"))
+	if text == "" {
+		http.NotFound(w, r)
+		return
+	}
+
+	w.Header().Set("Content-Type", "application/yaml")
+	_, _ = io.WriteString(w, text)
 }
 
 // listExtensions answers as in docs/api.md of siderolabs/image-factory.

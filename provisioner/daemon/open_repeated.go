@@ -117,14 +117,28 @@ func (oj *openJobs) findOrders(g source.Generation, request install.Request) (ma
 
 		for _, target := range entry.Targets {
 			name, isListed := findTarget(g, request.Cluster, target)
-			id := request.Cluster + "/" + name
 
 			isDue := entry.Kind == record.KindInstall && slices.Contains(left, target.Node) && !target.Emptied && !target.Reinstalled
-			if !isDue || !isListed || !request.Reinstall[id] {
+			if !isDue || !isListed {
 				continue
 			}
 
-			if orders[id], err = oj.readOrder(request.Cluster, name, entry.Run, target); err != nil {
+			var machine store.Machine
+			if err := json.Unmarshal(target.Machine, &machine); err != nil {
+				return nil, err
+			}
+
+			// A retry has the name of the order, which may since have passed to another machine.
+			id, orderedID := request.Cluster+"/"+name, request.Cluster+"/"+machine.Node
+			if !request.Reinstall[id] && orders[orderedID] == nil {
+				id = orderedID
+			}
+			if !request.Reinstall[id] {
+				continue
+			}
+
+			order := install.Order{Job: entry.Run, Machine: machine.Facts, Installation: target.Installation, Unseen: target.Unseen}
+			if orders[id], err = oj.keepOrder(request.Cluster, name, order); err != nil {
 				return nil, err
 			}
 		}
@@ -133,19 +147,14 @@ func (oj *openJobs) findOrders(g source.Generation, request install.Request) (ma
 	return orders, nil
 }
 
-// readOrder returns nil for a machine that the job itself has installed wrongly, because only another wipe corrects that.
-func (oj *openJobs) readOrder(cluster, name, job string, target record.Target) (*install.Order, error) {
+// keepOrder returns nil for a machine that the job itself has installed wrongly, because only another wipe corrects that.
+func (oj *openJobs) keepOrder(cluster, name string, order install.Order) (*install.Order, error) {
 	last, _, err := oj.opts.Store.Node(cluster, name)
 	if err != nil || install.Cause(last.Cause) == install.CauseInstalledDiffers {
 		return nil, err
 	}
 
-	var machine store.Machine
-	if err := json.Unmarshal(target.Machine, &machine); err != nil {
-		return nil, err
-	}
-
-	return &install.Order{Job: job, Machine: machine.Facts, Installation: target.Installation, Unseen: target.Unseen}, nil
+	return &order, nil
 }
 
 // explainSpared says why a plan does not wipe a node that --reinstall names.

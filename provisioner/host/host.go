@@ -88,6 +88,7 @@ type Upgrades struct {
 type Host struct {
 	opts    Options
 	serving atomic.Pointer[pxe.Services] // nil until the boot services were made
+	halting haltingImages
 }
 
 var _ daemon.Host = (*Host)(nil)
@@ -136,7 +137,7 @@ func (h *Host) Controller(i install.Inventory, onEvent func(store.Event)) (*inst
 	return install.New(install.Options{
 		Inventory: i, Site: o.Site, Store: o.Store, Delivery: o.Delivery, Kexec: o.Kexec, Power: o.Power, Budgets: o.Budgets, BootURL: bootURL,
 		Dial: h.dial, Outlets: o.Outlets, Prober: talos.Prober{}, Leases: h.leases(), OnEvent: o.Metrics.Events(onEvent), Log: o.Log,
-		HasImage: h.hasImage,
+		HaltingSchematic: h.halting.find,
 	})
 }
 

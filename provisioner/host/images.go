@@ -51,33 +51,6 @@ func boots(n install.PlanNode) bool {
 	return n.Action == install.ActionInstall || n.Action == install.ActionResume
 }
 
-// pullHaltingImages fetches the signed images that halt at an installation. A site that cannot reach a factory still installs.
-func (h *Host) pullHaltingImages(ctx context.Context, plan install.Plan) {
-	tried := map[assets.Ref]bool{}
-	for _, n := range plan.Nodes {
-		image, content, exists := n.HaltingImage()
-		if !exists || !boots(n) || tried[image] {
-			continue
-		}
-
-		tried[image] = true
-
-		_, err := h.opts.Cache.Know(content)
-		if err == nil {
-			_, err = h.opts.Cache.Ensure(ctx, image)
-		}
-		if err != nil {
-			h.opts.Log.Warn("no signed image that halts at an installation could be fetched", "image", image.String(), "error", err)
-		}
-	}
-}
-
-func (h *Host) hasImage(image assets.Ref) bool {
-	_, has := h.opts.Cache.Entry(image)
-
-	return has
-}
-
 func eachOnce(refs []assets.Ref) []assets.Ref {
 	slices.SortFunc(refs, func(a, b assets.Ref) int { return strings.Compare(a.String(), b.String()) })
 	return slices.Compact(refs)

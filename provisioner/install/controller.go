@@ -131,8 +131,9 @@ type Options struct {
 	// address are found this way after a restart of this process. They also decide who may fetch a
 	// machine config. Leases is nil if another server gives the addresses.
 	Leases func() map[string][]netip.Addr
-	// HasImage reports whether the boot server has a file. It may be nil.
-	HasImage func(assets.Ref) bool
+	// HaltingSchematic returns the ID of a schematic that halts at an installation, and is otherwise that of a signed image.
+	// It returns "" unless the boot server has that image. It may be nil.
+	HaltingSchematic func(signed assets.Ref) string
 	// PollInterval is how often a node is asked. The default is one second. A node whose kernel
 	// starts is asked four times as often, and a node that has not come so far five times less
 	// often.

@@ -83,7 +83,7 @@ func (pl *planner) surveyData(ctx context.Context, request Request, observed map
 // consentToData adds what a request allows to happen to the data of a machine.
 func (p PlanNode) consentToData(consent preflight.Consent, request Request) preflight.Consent {
 	consent.Others, consent.NoWipe = request.scope.others, p.noWipe
-	consent.WithoutKubernetes = request.NoDrain || request.AcceptDataLoss || p.beforeEtcd
+	consent.WithoutKubernetes = request.AcceptDataLoss || p.beforeEtcd
 	consent.Command = commandWithVolumes(p.node, request, p.Reinstall)
 	if p.Reinstall && !p.Manual {
 		consent.NoWipeCommand = reinstallCommand(p.node, Request{Until: UntilMaintenance})
@@ -105,7 +105,7 @@ func (pm *permits) consentToData(consent preflight.Consent) preflight.Consent {
 		NoDrain: slices.Contains(approved.Accepted, approval.NoDrain), OutsideWindow: n.run.outsideWindow,
 	}
 	consent.Command = commandWithVolumes(n.Node, request, n.reinstall)
-	consent.WithoutKubernetes = request.NoDrain || n.acceptsDataLoss() || n.begun
+	consent.WithoutKubernetes = n.acceptsDataLoss() || n.begun
 	consent.Others, consent.NoWipe = n.run.scope.others, record.NoWipe
 	consent.Others.Planned = true
 

@@ -81,11 +81,15 @@ func (pl *planner) selectDataDisks(ctx context.Context, p PlanNode, observed *ob
 		p.Reason += "; it has no data disks"
 		return p
 	}
+
+	sufficient := request
+	sufficient.WipeDataDisks = consent.Data.FindSufficientMethod(m)
+	consent.Command = commandWithVolumes(p.node, sufficient, true)
+
 	if _, refusals := preflight.Check(m, action, consent); refusals != nil {
 		f := failureOf(refusals[0])
 		if refusals[0].Code == preflight.CodeCephLabels {
-			request.WipeDataDisks = talos.WipeZeroes
-			f.Hint = "overwrite its data disks: " + reinstallCommand(p.node, request)
+			f.Hint = "overwrite its data disks: " + consent.Command(preflight.NameData(m, action, consent))
 		}
 		return p.refuseData(f)
 	}

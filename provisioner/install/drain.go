@@ -24,7 +24,7 @@ import (
 // A working node is drained before it leaves etcd or is switched off. The cordon is removed when the run ends for the node,
 // however it ends: the Node object outlives the wipe, and takes no pods until it is Ready again.
 
-const noDrainHint = "--no-drain wipes it without evicting its pods, and without a check of its claims if Kubernetes is down"
+const noDrainHint = "--no-drain wipes it without evicting its pods"
 
 var errHeldInDrain = errors.New("it was put on hold during its drain")
 

@@ -247,9 +247,11 @@ func (jn *join) adviseOnCNI() string {
 	case !n.env.bringsNetwork(n.Cluster) && n.run.steps.mayBringCNI:
 		return "the machine configs leave the CNI to the bootstrap steps: see " + advice.Bootstrap.Of(n.Cluster).With("--dry-run").Inline() + ", check the CNI's pods and retry"
 	case !n.env.bringsNetwork(n.Cluster):
-		return "the machine configs install no CNI, without which no node is Ready: install one, with the kubeconfig of " + advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
+		return "the machine configs install no CNI, without which no node is Ready: install one, with the kubeconfig of " +
+			advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
 	case n.config.NetworkFromManifests() && jn.waiting.nodeNotReady:
-		return "the CNI may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of " + advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
+		return "the CNI may be missing, because the machine config leaves it to its manifests: look for its pods with the kubeconfig of " +
+			advice.Kubeconfig.Of(n.Cluster).Inline() + " and retry"
 	}
 
 	return ""

@@ -35,6 +35,54 @@ func (c *Cache) Know(s schematic.Schematic) (string, error) {
 	return id, nil
 }
 
+// ReadSchematic returns the content of a schematic. It asks the factory for one that the cache has not been told.
+func (c *Cache) ReadSchematic(ctx context.Context, id string) (schematic.Schematic, error) {
+	if id == schematic.Vanilla {
+		return schematic.Schematic{}, nil
+	}
+
+	c.mu.Lock()
+	text := c.schematics[id]
+	c.mu.Unlock()
+
+	if text == nil {
+		var err error
+		if text, err = c.fetchSchematic(ctx, id); err != nil {
+			return schematic.Schematic{}, fmt.Errorf("read schematic %s from the factory: %w", id, err)
+		}
+	}
+
+	content, err := schematic.Parse(text)
+	if err != nil {
+		return content, err
+	}
+
+	if computed, err := content.ID(); err != nil || computed != id {
+		return schematic.Schematic{}, fmt.Errorf("the factory has returned another schematic than %s", id)
+	}
+
+	_, err = c.Know(content)
+
+	return content, err
+}
+
+func (c *Cache) fetchSchematic(ctx context.Context, id string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
+	defer cancel()
+
+	resp, err := get(ctx, c.opts.Client, c.opts.Factory+"/schematics/"+id, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+
+	if resp.StatusCode != http.StatusOK {
+		return nil, refusal(resp)
+	}
+
+	return io.ReadAll(io.LimitReader(resp.Body, 4<<20))
+}
+
 // attemptRegistered registers the schematic of ref, if it is known, and fetches again. Otherwise it
 // returns notFound.
 func (c *Cache) attemptRegistered(ctx context.Context, ref Ref, url string, notFound error) (Info, error) {

@@ -173,8 +173,23 @@ func busyUntilPowerOff(r diskRequest) (text, hint string) {
 
 // cephLabels refuses a wipe that would only hide an OSD. Talos overwrites the first label, and knows nothing of the copies that
 // BlueStore has kept at 1, 10, 100 and 1000 GiB since Ceph 19 (go-blockdevice, blkid/internal/filesystems/bluestore).
+func hasCephLabel(u talos.DiskUsage) bool {
+	return slices.ContainsFunc(u.Signatures, func(s talos.Signature) bool { return s.Format == "bluestore" })
+}
+
+// FindSufficientMethod returns the method that a printed command needs, so that it is not refused for a Ceph label next.
+func (w DataWipe) FindSufficientMethod(m *observation.Machine) talos.WipeMethod {
+	for _, planned := range w.Disks {
+		if disk, found := locate(m, planned); found && hasCephLabel(disk) {
+			return talos.WipeZeroes
+		}
+	}
+
+	return w.Method
+}
+
 func cephLabels(r diskRequest) (text, hint string) {
-	ceph := slices.ContainsFunc(r.disk.Signatures, func(s talos.Signature) bool { return s.Format == "bluestore" })
+	ceph := hasCephLabel(r.disk)
 	if hint = "use --method zeroes"; r.action != WipeData {
 		hint = "use --wipe-data-disks=zeroes"
 	}

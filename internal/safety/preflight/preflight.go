@@ -60,7 +60,7 @@ type Consent struct {
 	Others Others
 	// Shown means that a confirmed plan shows what is on the install disk of a new machine.
 	Shown bool
-	// WithoutKubernetes allows going on if Kubernetes cannot say where its claims are.
+	// WithoutKubernetes allows going on if Kubernetes cannot say where its claims are. Skipping a drain does not give that consent.
 	WithoutKubernetes bool
 	// NoWipe means that a reinstallation only goes on if the machine turns out to have no installation.
 	NoWipe bool

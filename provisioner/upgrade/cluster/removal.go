@@ -219,16 +219,19 @@ func (r *Removal) look(ctx context.Context) (s situation, err error) {
 func (r *Removal) consent(planned situation, disks preflight.DataWipe) preflight.Consent {
 	return preflight.Consent{
 		Installation: planned.Running.SystemVolume, Volumes: preflight.ParseVolumes(r.WipeVolumes), DataLoss: r.AcceptDataLoss, Dead: r.Dead, Begun: planned.begun,
-		Data: disks, Command: r.commandWith, WithoutKubernetes: planned.begun || planned.work != nil,
+		Data: disks, Command: r.formatCommand(planned), WithoutKubernetes: planned.begun || planned.work != nil,
 	}
 }
 
-// commandWith returns the removal's command with another value of --wipe-volumes.
-func (r *Removal) commandWith(volumes []string) string {
-	request := r.RemovalRequest
-	request.WipeVolumes = strings.Join(volumes, ",")
+// formatCommand returns what makes the removal's command with another value of --wipe-volumes.
+func (r *Removal) formatCommand(planned situation) func(volumes []string) string {
+	return func(volumes []string) string {
+		request := r.RemovalRequest
+		request.WipeVolumes = strings.Join(volumes, ",")
+		request.WipeDataDisks = cmp.Or(string(planned.disks.all.FindSufficientMethod(planned.Machine)), r.WipeDataDisks)
 
-	return commandline.OfRemoval(request)
+		return commandline.OfRemoval(request)
+	}
 }
 
 // permit is permitStep for a step that destroys no more than the approved plan names.

@@ -77,10 +77,7 @@ func (w *Wipe) Plan(ctx context.Context) (web.WipePlan, error) {
 		w.u.readClaims(ctx, m)
 	}
 	w.machine, w.reboot = m, nil
-	w.consent = preflight.Consent{
-		Installation: m.Running.SystemVolume, Volumes: preflight.ParseVolumes(w.request.WipeVolumes),
-		Command: w.commandWith, WithoutKubernetes: w.request.NoDrain,
-	}
+	w.consent = preflight.Consent{Installation: m.Running.SystemVolume, Volumes: preflight.ParseVolumes(w.request.WipeVolumes), Command: w.commandWith}
 	_, refusals := preflight.Check(m, preflight.WipeData, w.consent)
 	if refusals == nil { // the disks of another machine would only confuse
 		if refusals, err = w.planDisks(); err != nil {
@@ -102,6 +99,7 @@ func (w *Wipe) Plan(ctx context.Context) (web.WipePlan, error) {
 func (w *Wipe) commandWith(volumes []string) string {
 	request := w.request
 	request.WipeVolumes = strings.Join(volumes, ",")
+	request.Method = string(w.consent.Data.FindSufficientMethod(w.machine))
 	request.NoDrain = request.NoDrain || w.lacksLease()
 
 	return commandline.OfWipe(request)
@@ -146,7 +144,7 @@ func (w *Wipe) planGuards(ctx context.Context) ([]upgrade.Finding, error) {
 	}
 	if w.lacksLease() {
 		f := upgrade.Find(upgrade.CodeKubernetesAPI, "", "%v", w.machine.Claims.Err)
-		f.Hint = "bring it back; --no-drain goes on without its Lease, and without a look at its claims"
+		f.Hint = "bring it back, or go on without the cluster's Lease by adding --no-drain"
 		found = append(found, f)
 	}
 	if _, busy := w.consent.Data.Split(w.machine); !busy.Reboot || len(busy.Disks) == 0 {
