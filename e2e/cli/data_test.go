@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -197,4 +198,36 @@ func TestTheCommandThatNamesAClaimAlsoOverwritesACephLabel(t *testing.T) {
 		printed := s.refusesTwice(strings.Fields(command)...)
 		s.runQuoted(printed, "--wipe-volumes", "--yes").says(t, exitDone)
 	}
+}
+
+func TestI14TheKubeconfigOfAnotherClusterHidesNoClaim(t *testing.T) {
+	t.Parallel()
+
+	s := newUpgradeSite(t, fleet.Config{
+		Kubernetes: true, TalosVersion: after, PerChassis: 1,
+		Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}, {Name: "stage", ControlPlanes: 1}},
+		Adjust:   func(m *fleet.Machine) { m.AddPartitions("/dev/vdd", "xfs") },
+	})
+	s.addClaim("node-02", "/dev/vdd1")
+
+	kubeconfigs := map[string]string{}
+	for _, cluster := range []string{"prod", "stage"} {
+		kubeconfigs[cluster] = filepath.Join(t.TempDir(), "kubeconfig")
+		provision(t, "cluster", "kubeconfig", cluster, "--config", s.ConfigFile(), "--out", kubeconfigs[cluster]).says(t, exitDone)
+	}
+
+	for _, command := range []string{
+		"wipe node-02 --disk /dev/vdd",
+		"remove node-02 --wipe-data-disks",
+		"install --node node-02 --reinstall node-02 --wipe-data-disks",
+		"reboot --node node-02",
+	} {
+		r := s.provision(append(strings.Fields(command), "--yes", "--kubeconfig", kubeconfigs["stage"])...)
+		if r.status == exitDone || !strings.Contains(r.out+r.err, kubeconfigs["stage"]) {
+			t.Errorf("%q has status %d, or does not name the file:\n%s%s", command, r.status, r.out, r.err)
+		}
+	}
+	s.wantHarmed()
+
+	s.provision("wipe", "node-02", "--disk", "/dev/vdd", "--yes", "--kubeconfig", kubeconfigs["prod"]).says(t, exitRefused, "shop/node-02")
 }

@@ -95,7 +95,16 @@ func (c *Cluster) Kubernetes(ctx context.Context) (*kubernetes.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return kubernetes.Connect(kubeconfig, c.CallTimeout)
+
+	api, err := kubernetes.Connect(kubeconfig, c.CallTimeout)
+	if err == nil && c.KubeconfigFile != "" {
+		err = c.checkKubeconfigFile(ctx, api)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	return api, nil
 }
 
 // parallelKubeconfigs exceeds the usual number of control planes, and bounds the connections to nodes without a role.
