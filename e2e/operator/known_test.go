@@ -11,6 +11,15 @@ var knownDays = map[string]story{
 		{kind: emptyState, until: atRest},
 		{kind: installNewer},
 	}},
+	"the worker with a local volume is off, the state is lost, and it is reinstalled": {events: []event{
+		{kind: powerLoss, nodes: []string{volumeNode}, until: atRest},
+		{kind: emptyState, until: atRest},
+		{kind: reinstall, nodes: []string{volumeNode}},
+	}},
+	"the worker with a local volume is reinstalled while the site is off": {events: []event{
+		{kind: siteOutage, until: atRest},
+		{kind: reinstall, nodes: []string{volumeNode}},
+	}},
 	"a freed server replaces a dead control plane": {hasDaemon: true, events: []event{
 		{kind: removeNode, nodes: []string{"node-05"}, until: atRest},
 		{kind: deadServer, nodes: []string{"node-02"}, variant: true},

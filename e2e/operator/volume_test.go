@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
@@ -52,9 +53,15 @@ func (w *world) acceptLosses(line string) string {
 		}
 	}
 
-	w.judge.mayLoseVolume = w.judge.mayLoseVolume || strings.Contains(line, volumeClaim)
+	// While no control plane runs, nothing knows the claim, so a command can only name the volume that it lies in.
+	isNamed := strings.Contains(line, volumeClaim) || strings.Contains(line, "EPHEMERAL") && !w.hasPoweredControlPlane()
+	w.judge.mayLoseVolume = w.judge.mayLoseVolume || isNamed
 
 	return line
+}
+
+func (w *world) hasPoweredControlPlane() bool {
+	return slices.ContainsFunc(w.fleet.Machines(), func(m *fleet.Machine) bool { return m.Role == fleet.RoleControlPlane && m.Powered() })
 }
 
 // watchVolume is a part of ruleSafe.

@@ -27,6 +27,8 @@ type Data struct {
 
 	// listed means that Losses has it too, and detached that its operator would replicate it if a pod used it.
 	listed, detached bool
+	// unread means that Kubernetes might rule it out, if it could be asked.
+	unread bool
 }
 
 // FindData returns the user's data that an action destroys, whether or not the consent names it.
@@ -99,6 +101,9 @@ func (r request) adviseOnData(unnamed []Data) string {
 		accept = "`" + r.consent.Command(names) + "`"
 	}
 	accept = "move or back up that data, then accept the loss with " + accept
+	if slices.ContainsFunc(unnamed, func(d Data) bool { return d.unread }) {
+		accept = "retry when the Kubernetes API responds, which knows the claims; or " + accept
+	}
 
 	switch {
 	case r.action == Configure && r.Mirror.DevPath == "":
@@ -277,7 +282,8 @@ func (w wiped) findUnknown() (found []Data) {
 	isUnread := w.Claims.Err != nil && hadPods(w.Machine) && !w.consent.WithoutKubernetes
 	if isUnread && w.action != Configure {
 		for _, disk := range w.used {
-			found = append(found, Data{Name: disk, Text: fmt.Sprintf("any claim on %s, because Kubernetes cannot be asked (%v)", disk, w.Claims.Err)})
+			text := fmt.Sprintf("any claim on %s, because Kubernetes cannot be asked (%v)", disk, w.Claims.Err)
+			found = append(found, Data{Name: disk, Text: text, unread: true})
 		}
 	}
 
@@ -291,7 +297,7 @@ func (w wiped) findUnknown() (found []Data) {
 	case !isUnlisted, w.action == Wipe:
 	case w.Stale() != nil: // the restore that it has missed was confirmed to wipe EPHEMERAL
 	case isUnread:
-		found = append(found, Data{Name: ephemeral, Text: fmt.Sprintf(anyData+"Kubernetes cannot be asked (%v)", w.Claims.Err)})
+		found = append(found, Data{Name: ephemeral, Text: fmt.Sprintf(anyData+"Kubernetes cannot be asked (%v)", w.Claims.Err), unread: true})
 	case isStranger:
 		found = append(found, Data{Name: ephemeral, Text: anyData + "the state has no record of its volumes"})
 	}
