@@ -152,6 +152,34 @@ func TestARenderedConfigReachesAPipeUnchanged(t *testing.T) {
 	}
 }
 
+func TestOutReplacesNeitherANamedPipeNorALink(t *testing.T) {
+	t.Parallel()
+
+	s := newPatchedSite(t, fleet.Config{Clusters: oneAndOne})
+	dir := t.TempDir()
+	pipe, link, target := filepath.Join(dir, "pipe"), filepath.Join(dir, "link"), filepath.Join(dir, "target")
+	if err := errors.Join(syscall.Mkfifo(pipe, 0o600), os.Symlink(target, link)); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, command := range []string{"config render node-02", "cluster kubeconfig --force"} {
+		writeFile(t, target, "old")
+		s.provision(append(strings.Fields(command), "--out", pipe)...).says(t, exitUsage)
+		s.provision(append(strings.Fields(command), "--out", link)...).says(t, exitDone)
+
+		if textOf(t, target) == "old" {
+			t.Errorf("%q has not written to the target of the link", command)
+		}
+	}
+	provision(t, "serve", "config", "--config", s.ConfigFile(), "--out", pipe).says(t, exitUsage, pipe)
+
+	for file, want := range map[string]os.FileMode{pipe: os.ModeNamedPipe, link: os.ModeSymlink} {
+		if info, err := os.Lstat(file); err != nil || info.Mode().Type() != want {
+			t.Errorf("%s was replaced (%v)", file, err)
+		}
+	}
+}
+
 func TestYAMLHasTheValuesAsTheyWereSaid(t *testing.T) {
 	t.Parallel()
 

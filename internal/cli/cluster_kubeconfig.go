@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/provisioner/health"
@@ -99,7 +98,7 @@ func (a *app) clusterKubeconfig(ctx context.Context, r *health.Cluster, f kubeco
 func (f kubeconfigFlags) target(cluster string) (file string, err error) {
 	switch file = f.out; {
 	case !f.merge:
-		return cmp.Or(file, cluster+".kubeconfig"), nil
+		file = cmp.Or(file, cluster+".kubeconfig")
 	case f.force || file == "-":
 		return "", usageError("--merge needs a file to merge into: omit --force and --out -")
 	case file == "":
@@ -107,13 +106,7 @@ func (f kubeconfigFlags) target(cluster string) (file string, err error) {
 			return "", err
 		}
 	}
-	if exists(file) && !isRegular(file) { // KUBECONFIG=/dev/null is common, and root could replace that
-		return "", usageError("cannot merge into %s, which is not a regular file: pass --out FILE", file)
-	}
-	if _, err := os.Readlink(file); err == nil && exists(file) { // replacing a link would leave its target stale
-		return filepath.EvalSymlinks(file)
-	}
-	return file, nil
+	return resolveOut(file)
 }
 
 // defaultKubeconfig returns a file that kubectl reads.
@@ -130,17 +123,4 @@ func defaultKubeconfig() (string, error) {
 		return "", usageError("find ~/.kube/config: %v; set KUBECONFIG, or pass --out FILE", err)
 	}
 	return filepath.Join(home, ".kube", "config"), nil
-}
-
-// replaceFile writes a file that only its owner can read. It replaces an existing one at once.
-func replaceFile(file string, content []byte) error {
-	w, err := renameio.TempFile(filepath.Dir(file), file)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = w.Cleanup() }()
-	if _, err := w.Write(content); err != nil {
-		return err
-	}
-	return w.CloseAtomicallyReplace()
 }

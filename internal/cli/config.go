@@ -149,6 +149,9 @@ func (a *app) configRender(ctx context.Context, out string) error {
 	if len(s.selected) != 1 {
 		return usageError("specify one node")
 	}
+	if out, err = resolveOut(out); err != nil {
+		return err
+	}
 	if out == "" && terminalOf(a.out) != nil {
 		return usageError("a machine config contains the cluster's keys: write it to a file with --out, or into a pipe")
 	}

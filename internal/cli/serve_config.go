@@ -72,6 +72,10 @@ func (a *app) serveConfig(ctx context.Context, f serveConfigFlags) error {
 	if i := slices.IndexFunc(f.auto, func(what string) bool { return autoKeys[what] == "" }); i >= 0 {
 		return usageError("--auto has %q: use install, configure or upgrade, comma-separated", f.auto[i])
 	}
+	var err error
+	if f.out, err = resolveOut(f.out); err != nil {
+		return err
+	}
 	earlier, err := f.readEarlier()
 	if err != nil {
 		return err
