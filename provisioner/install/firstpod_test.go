@@ -35,6 +35,9 @@ type joiningSim struct {
 	// runsNoPod hides the sandbox image at the first question.
 	runsNoPod atomic.Bool
 	probes    atomic.Int64
+	// responseTime is how long each inspection keeps the node busy, and busy is their sum.
+	responseTime time.Duration
+	busy         atomic.Int64
 }
 
 func newJoiningSim(t *testing.T) *joiningSim {
@@ -50,6 +53,10 @@ func newJoiningSim(t *testing.T) *joiningSim {
 
 func (s *joiningSim) Inspect(ctx context.Context, host string) talos.Running {
 	r := s.sim.Inspect(ctx, host)
+	if r.Reached {
+		time.Sleep(s.responseTime)
+		s.busy.Add(int64(s.responseTime))
+	}
 	if r.Role = "controlplane"; s.crashes {
 		r.UnreadyPods = []talos.Component{talos.APIServer}
 	}
@@ -111,6 +118,21 @@ func wantNeverReady(t *testing.T, n store.Node, quotes ...string) {
 			t.Errorf("%q lacks %q", n.Error, quote)
 		}
 	}
+}
+
+func TestASlowNodeKeepsMostOfItsTimeToBecomeReady(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newJoiningSim(t)
+		s.crashes, s.responseTime = true, 3*time.Second
+
+		began := time.Now()
+		wantNeverReady(t, s.install(Request{}))
+
+		if busy, took := time.Duration(s.busy.Load()), time.Since(began); busy > took/4 {
+			t.Errorf("it has spent %s of %s on responses", busy, took)
+		}
+	})
 }
 
 func TestI21AnInstallationQuotesTheStaticPodThatCrashes(t *testing.T) {

@@ -30,6 +30,27 @@ type join struct {
 	pod      firstPod
 	// began is when this process has started to wait. Without one, nobody bootstraps etcd.
 	began time.Time
+	// restsUntil is when a node that responds slowly is asked again.
+	restsUntil time.Time
+}
+
+// A node rests for restFactor times as long as its last response took, and at most longestRest. A small machine needs its CPU to
+// start the control plane, and questions without a pause would take half of it.
+const (
+	restFactor  = 5
+	longestRest = 30 * time.Second
+)
+
+// inspect also notes how long the node may rest.
+func (jn *join) inspect(ctx context.Context, host string) talos.Running {
+	asked := time.Now()
+	running := jn.node.admin.Inspect(ctx, host)
+
+	if took := time.Since(asked); running.Reached && took > jn.node.env.opts.PollInterval/2 {
+		jn.restsUntil = time.Now().Add(min(restFactor*took, longestRest))
+	}
+
+	return running
 }
 
 // awaitService only lets a node that was drained become Ready when its workloads are back (I27).
@@ -71,11 +92,14 @@ func (jn *join) readyTimeLeft() time.Duration {
 func (jn *join) lookReady(ctx context.Context) (transition, error) {
 	n := jn.node
 
+	if time.Now().Before(jn.restsUntil) && jn.readyTimeLeft() > 0 {
+		return transition{}, nil
+	}
 	if err := jn.etcd.bootstrap(ctx); err != nil {
 		return transition{}, err
 	}
 	for _, host := range n.hosts() {
-		running := n.admin.Inspect(ctx, host)
+		running := jn.inspect(ctx, host)
 		if !running.Reached || n.IP == "" && !n.env.fleet.IsNode(n.Node, running.Facts) {
 			continue
 		}
