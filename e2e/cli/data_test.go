@@ -220,6 +220,7 @@ func TestI14TheKubeconfigOfAnotherClusterHidesNoClaim(t *testing.T) {
 		"wipe node-02 --disk /dev/vdd",
 		"remove node-02 --wipe-data-disks",
 		"install --node node-02 --reinstall node-02 --wipe-data-disks",
+		"install --node node-02 --reinstall node-02 --no-drain",
 		"reboot --node node-02",
 	} {
 		r := s.provision(append(strings.Fields(command), "--yes", "--kubeconfig", kubeconfigs["stage"])...)
@@ -230,4 +231,40 @@ func TestI14TheKubeconfigOfAnotherClusterHidesNoClaim(t *testing.T) {
 	s.wantHarmed()
 
 	s.provision("wipe", "node-02", "--disk", "/dev/vdd", "--yes", "--kubeconfig", kubeconfigs["prod"]).says(t, exitRefused, "shop/node-02")
+}
+
+func TestI31ANodeWhoseFileHasMovedKeepsTheClaimsOfItsOldCluster(t *testing.T) {
+	t.Parallel()
+
+	for _, state := range []string{"running", "off", "off and unknown to the state", "removed as dead"} {
+		t.Run(state, func(t *testing.T) {
+			t.Parallel()
+
+			s := newProdAndStage(t)
+			if state != "off and unknown to the state" {
+				s.provision("install", "--yes").says(t, exitDone)
+			}
+			s.addClaim("node-03", "/opt/local-path-provisioner/pvc-1")
+
+			if state != "running" {
+				s.undergo("node-03", fleet.PowerLoss)
+			}
+			if state == "removed as dead" {
+				s.remove("node-03", "--dead", "--yes").says(t, exitDone)
+				s.provision("release", "node-03").says(t, exitDone)
+			}
+			s.moveToStage("node-03")
+
+			var refusal result
+			for range 2 {
+				refusal = s.inStage("install", "--node", "node-03", "--reinstall", "node-03", "--yes")
+				refusal.says(t, exitRefused, "shop/node-03")
+			}
+			if wipes := s.countWipes("node-03"); wipes != 0 {
+				t.Fatalf("it was wiped %d times", wipes)
+			}
+
+			s.runQuoted(refusal.out+refusal.err, "--wipe-volumes", "--yes").says(t, exitDone)
+		})
+	}
 }

@@ -28,8 +28,44 @@ type wipeScope struct {
 	unread bool
 }
 
-// readClaims returns zero guards if there are none.
+// readClaims returns the guards of the cluster, which are zero if there are none. A machine whose file has moved there has its
+// claims in the cluster that it comes from.
 func (env *environment) readClaims(ctx context.Context, cluster string, observed ...*observation.Machine) reinstall.Guards {
+	g := env.askForClaims(ctx, cluster, observed...)
+
+	for _, m := range observed {
+		if former, hasMoved := env.findFormerMember(m); hasMoved {
+			env.askForClaims(ctx, former.Node.Cluster, former)
+			m.Claims = former.Claims
+		}
+	}
+
+	return g
+}
+
+// findFormerMember returns a copy of a machine with the name under which it was installed in another cluster.
+func (env *environment) findFormerMember(m *observation.Machine) (former *observation.Machine, hasMoved bool) {
+	former = new(*m)
+	former.Claims = nil
+
+	// The state also has another cluster's name after a rename, but the node's present cluster lists it then.
+	known := m.Known
+	isListed := m.Claims != nil && m.Claims.Registered
+	wasElsewhere := known.Installed() != "" && known.Cluster != m.Node.Cluster && !isListed
+
+	switch {
+	case m.InOtherCluster():
+		former.Node.Cluster, former.Node.Name = m.Membership.Cluster, m.Membership.Name
+	case wasElsewhere && len(env.current().of(known.Cluster)) > 0:
+		former.Node.Cluster, former.Node.Name = known.Cluster, known.Node
+	default:
+		return nil, false
+	}
+
+	return former, true
+}
+
+func (env *environment) askForClaims(ctx context.Context, cluster string, observed ...*observation.Machine) reinstall.Guards {
 	source := env.current().Guards
 	if source == nil || len(observed) == 0 {
 		return reinstall.Guards{}

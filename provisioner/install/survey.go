@@ -60,7 +60,7 @@ func (pl *planner) observeSelected(ctx context.Context, known *machines.Known, r
 		}
 		targets = append(targets, observation.Target{
 			Node: n, BMC: identify, NoBMC: identify == nil, Answers: func() { check.answers.Store(true) }, Loss: request.Reinstall[n.ID()], Asked: request.Looking.nodeDone,
-			Trusts: func(r store.Node) bool { return r.Run == unfinished && touched(r) }, Membership: identify != nil && !request.Reinstall[n.ID()],
+			Trusts: func(r store.Node) bool { return r.Run == unfinished && touched(r) }, Membership: identify != nil,
 		})
 	}
 	observed, err := pl.env.observer(known).Observe(ctx, targets...)

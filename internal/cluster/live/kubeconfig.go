@@ -2,18 +2,15 @@ package live
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/machines"
 )
-
-// ErrOtherCluster means that the file of --kubeconfig leads to the Kubernetes API of another cluster.
-var ErrOtherCluster = errors.New("--kubeconfig belongs to another cluster")
 
 // checkKubeconfigFile keeps a job from taking the claims and Nodes of another cluster for its own (I14). The certificates cannot
 // tell, because a proxy has its own.
@@ -38,7 +35,7 @@ func (c *Cluster) checkKubeconfigFile(ctx context.Context, api *kubernetes.Clust
 	}
 
 	return fmt.Errorf("%w: none of the Nodes at %s is a machine of %s; omit the flag, or change the current context of %s",
-		ErrOtherCluster, api.Endpoint(), c.Name, c.KubeconfigFile)
+		observation.ErrForeignKubeconfig, api.Endpoint(), c.Name, c.KubeconfigFile)
 }
 
 // mayBeNodeOf only goes by the name if nothing else can be compared, because two clusters often have the same names.

@@ -25,6 +25,9 @@ type Claims struct {
 	APIFails bool
 }
 
+// ErrForeignKubeconfig means that the file of --kubeconfig leads to the Kubernetes API of another cluster.
+var ErrForeignKubeconfig = errors.New("--kubeconfig belongs to another cluster")
+
 // ClaimSource connects to the Kubernetes API of one cluster. It returns nil if the client cannot read claims.
 type ClaimSource func(context.Context) (workloads.ClaimReader, error)
 

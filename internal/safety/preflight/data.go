@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -67,6 +68,15 @@ func NameData(m *observation.Machine, action Action, consent Consent) []string {
 // WarnOfUnreadClaims returns "" unless a job goes on although Kubernetes could not say which claims are on a member.
 func WarnOfUnreadClaims(m *observation.Machine) string {
 	return when(m.Claims != nil && m.Claims.Err != nil && hadPods(m), "its claims were not checked, because Kubernetes cannot be asked")
+}
+
+// foreignKubeconfig stops at a mistake that would otherwise pass for an outage of Kubernetes.
+func foreignKubeconfig(r request) (text, hint string) {
+	if r.Claims == nil || !errors.Is(r.Claims.Err, observation.ErrForeignKubeconfig) {
+		return "", ""
+	}
+
+	return r.Claims.Err.Error(), "its claims cannot be checked with that file"
 }
 
 // hadPods reports whether a machine is a member that may have run workloads.

@@ -51,6 +51,7 @@ var rules = []struct {
 	{WipeData, CodeUnreachable, silent},
 	{removes | WipeData, CodeWrongCluster, unproven},
 	{Reinstall, CodeWrongCluster, secretsRefused},
+	{Reinstall, CodeVolumes, foreignKubeconfig},
 
 	{wipes | removes, CodeSingleNode, onlyControlPlane},
 	{wipes | removes, CodeEtcd, etcdNeedsIt},

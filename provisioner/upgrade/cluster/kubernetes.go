@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/live"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -28,7 +28,7 @@ func (u *Upgrade) reachKubernetes(ctx context.Context, o *upgrade.Options) error
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, kubernetes.ErrKubeconfig), errors.Is(err, live.ErrOtherCluster):
+	case errors.Is(err, kubernetes.ErrKubeconfig), errors.Is(err, observation.ErrForeignKubeconfig):
 		return web.Invalid(err, "")
 	case err != nil:
 		o.Kubernetes = noKubernetes{err}
