@@ -24,10 +24,6 @@ func TestAVirtualMachineAsControlPlaneSurvivesABrokenKernelAndAnUpgrade(t *testi
 				create(s.T, s.kubernetes(), "/api/v1/namespaces/default/configmaps", "{apiVersion: v1, kind: ConfigMap, metadata: {name: marker}}")
 				before = s.readEtcd()
 			}},
-			vmStep{"an empty state and a newer inventory leave it as it is, although it is off", func(s *vmSite) {
-				s.findWithoutState()
-				s.expectEtcd(before)
-			}},
 			vmStep{"the printed command brings it back from a kernel that cannot start", func(s *vmSite) {
 				s.recoverFromBrokenKernel()
 				s.expectEtcd(before)

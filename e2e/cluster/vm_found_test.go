@@ -1,13 +1,24 @@
 package cluster_test
 
-import "github.com/talos-provision/provision/e2e/internal/taloslab"
+import (
+	"testing"
 
-// findWithoutState lets an empty state and a newer inventory meet the VM while it is off. Afterwards the site is as before.
+	"github.com/talos-provision/provision/e2e/internal/taloslab"
+)
+
+func TestAVirtualMachineThatIsOffKeepsItsTalosWhenTheStateIsLost(t *testing.T) {
+	runVM(t, taloslab.VMSpec{Talos: taloslab.PreviousTalos}, func(s *vmSite) {
+		s.runSteps(
+			vmStep{"the README takes it from powered off to Ready", (*vmSite).install},
+			vmStep{"an empty state and a newer inventory leave it as it is", (*vmSite).findWithoutState},
+		)
+	})
+}
+
 func (s *vmSite) findWithoutState() {
 	const defaults = "nodes/k8s-prod/_defaults.yaml"
 
 	boots := len(s.vm.Boots())
-	s.enter("cp provision.yaml provision.kept")
 	s.lab.SetKeys("provision.yaml", "state: /run/lab/home/empty-state\n")
 	s.lab.SetKeys(defaults, "talosVersion: "+taloslab.TalosVersion+"\n")
 
@@ -19,7 +30,4 @@ func (s *vmSite) findWithoutState() {
 	s.expectBoots(boots, "Pxe", "")
 	s.expect(s.ready(s.lab.Talos, s.lab.Talos))
 	s.expectData(true)
-
-	s.enter("mv provision.kept provision.yaml")
-	s.lab.SetKeys(defaults, "talosVersion: "+s.lab.Talos+"\n")
 }
