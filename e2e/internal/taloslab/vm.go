@@ -34,6 +34,8 @@ const (
 type VM struct {
 	*qemu.Machine
 	BMC *redfishtest.Service
+	// Rack has the one container beside it.
+	Rack *Rack
 
 	lab     *Lab
 	network *qemu.Network
@@ -61,8 +63,10 @@ func RunVM(t *testing.T, spec VMSpec, limit time.Duration, test func(*Lab, *VM))
 	run(t, spec.Talos, TalosVersion, limit, "talos/"+BrokenTalos, "make deps-vm", func(l *Lab) {
 		l.packImages(2, spec)
 		l.serveRegistry(vmRegistryAddress, l.writeVMImage)
-		l.startRack(1, vmVersions, readBootFile)
-		test(l, l.newVM(spec))
+		rack := l.startRack(1, vmVersions, readBootFile)
+		vm := l.newVM(spec)
+		vm.Rack = rack
+		test(l, vm)
 	})
 }
 
