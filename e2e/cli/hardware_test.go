@@ -77,7 +77,8 @@ func TestI30ARescueLeavesThePowerOnDuringAFirmwareUpdate(t *testing.T) {
 	s.provision("bmc", "power", "cycle", "--node", "node-02", "--yes").says(t, exitRefused, "Firmware Update: BIOS")
 	s.wantHarmed()
 
-	if r := s.provision("install", "--node", "node-02", "--reinstall", "node-02", "--no-drain", "--dry-run"); !strings.Contains(r.out, "node-02: its BMC reports a running") {
+	reinstall := strings.Fields("install --node node-02 --reinstall node-02 --wipe-volumes EPHEMERAL --dry-run")
+	if r := s.provision(reinstall...); !strings.Contains(r.out, "node-02: its BMC reports a running") {
 		t.Errorf("the plan does not warn of the update: %s", r.out)
 	}
 

@@ -177,7 +177,7 @@ func TestI29AReinstallationEndsWhenAnotherJobInstallsItsMachine(t *testing.T) {
 	m := g.Machines()[1]
 	m.ReplaceDisk("/dev/nvme0n1", bootDisk("NEW"))
 
-	g.do("install --yes --node node-02 --reinstall node-02 --no-drain").says(t, exitFailed)
+	g.do("install --yes --node node-02 --reinstall node-02 --no-drain --wipe-volumes EPHEMERAL").says(t, exitFailed)
 	wantOpenInstall(t, g.Fleet, "node-02")
 
 	d := startDaemon(t, g.Fleet)

@@ -20,7 +20,7 @@ func recoverDuringReinstall(t *testing.T) upgradeSite {
 	s.undergo("node-02", fleet.PowerLoss)
 	endPOST := s.machine("node-02").PausePOST()
 
-	run := startCommand(t, append(strings.Fields(reinstallWorker+" --cluster prod -o json --config"), s.ConfigFile())...)
+	run := startCommand(t, append(strings.Fields(reinstallWorker+" --wipe-volumes EPHEMERAL --cluster prod -o json --config"), s.ConfigFile())...)
 	run.await("the power-on", func(e store.Event) bool { return install.State(e.State) == install.PowerCycled })
 	_ = run.cmd.Process.Kill() // end reports a process that goes on
 	run.end()
@@ -73,9 +73,10 @@ func TestI15AReinstallationOfANodeThatStaysDownIsResumed(t *testing.T) {
 	s := startTwoWorkers(t)
 	s.undergo("node-03", fleet.PowerLoss)
 	mend := obstacles["a hold"](s)
-	s.provision(strings.Fields(reinstallWorkers)...).says(t, exitRefused)
+	reinstall := strings.Fields(reinstallWorkers + " --wipe-volumes EPHEMERAL")
+	s.provision(reinstall...).says(t, exitRefused)
 	mend()
 
-	s.provision(strings.Fields(reinstallWorkers)...).says(t, exitDone)
+	s.provision(reinstall...).says(t, exitDone)
 	s.wantWipes(1, 1)
 }

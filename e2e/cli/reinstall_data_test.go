@@ -47,10 +47,11 @@ func TestI16AReinstallationCleansTheDataDisksOfTheNamedNodeOnly(t *testing.T) {
 	})
 	s.provision("install", "--wipe-data-disks", "--yes").says(t, exitUsage, "--reinstall")
 	s.provision("install", "--reinstall", "node-02", "--wipe-data-disks=secure", "--yes").says(t, exitUsage, "zeroes")
-	ceph := s.provision("install", "--node", "node-02", "--reinstall", "node-02", "--no-drain", "--wipe-data-disks", "--yes")
+	named := "--wipe-volumes=" + strings.Join(usedDisks, ",") // this fleet has no Kubernetes API that could rule out claims
+	ceph := s.provision("install", "--node", "node-02", "--reinstall", "node-02", "--no-drain", "--wipe-data-disks", named, "--yes")
 	ceph.says(t, exitRefused, "Ceph")
 
-	m, nodes := s.machine("node-02"), planned(t, s.Fleet, "prod", "--reinstall", "node-02", "--no-drain", "--wipe-data-disks=zeroes")
+	m, nodes := s.machine("node-02"), planned(t, s.Fleet, "prod", "--reinstall", "node-02", "--no-drain", "--wipe-data-disks=zeroes", named)
 	if w := nodes["node-02"].DataWipe; w == nil || len(w.Disks) != len(usedDisks) || nodes["node-03"].DataWipe != nil {
 		t.Fatalf("the plan wipes %+v of node-02, and %+v of node-03", w, nodes["node-03"].DataWipe)
 	}

@@ -37,7 +37,7 @@ func TestI16AnInstallDiskWithCephIsOverwrittenOnlyIfItIsNamed(t *testing.T) {
 	}
 	s.wantHarmed()
 
-	s.provision(append(reinstall, "--wipe-volumes", "ceph-data")...).says(t, exitDone, "all of /dev/vda", "all of /dev/vdb, with ceph-data")
+	s.provision(append(reinstall, "--wipe-volumes", "ceph-data,/dev/vdb")...).says(t, exitDone, "all of /dev/vda", "all of /dev/vdb, with ceph-data")
 	now := m.Partitions()
 	if len(now) == 0 || slices.ContainsFunc(now, func(p talosnode.Partition) bool { return p.Disk != "/dev/vdb" || old[p.Label] == p.UUID }) {
 		t.Errorf("it has %+v, want only new partitions on /dev/vdb", now)

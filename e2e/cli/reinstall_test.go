@@ -112,7 +112,7 @@ func TestI13NoControlPlaneIsReinstalledWhileAnotherIsAway(t *testing.T) {
 		t.Errorf("node-01 is planned %s, %s: %s", n.Action, n.Cause, n.Reason)
 	}
 	// The control plane that is away may be reinstalled.
-	n = planned(t, f, "prod", "--node", "node-03", "--reinstall", "node-03", "--no-drain")["node-03"]
+	n = planned(t, f, "prod", "--node", "node-03", "--reinstall", "node-03", "--wipe-volumes", "EPHEMERAL")["node-03"]
 	if n.Action != install.ActionInstall {
 		t.Errorf("node-03, which is away, is planned %s, %s: %s", n.Action, n.Cause, n.Reason)
 	}

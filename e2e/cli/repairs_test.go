@@ -41,7 +41,7 @@ func TestAFormerMembersDataDiskIsOnlyOverwrittenWhenItsDataIsNamed(t *testing.T)
 	m.AddFormat("/dev/nvme0n1", "xfs")
 	edit(t, g.Fleet, "nodes/demo/node-02.yaml", "/dev/disk/by-id/nvme-B-node-02", "/dev/sda")
 
-	g.do("install --yes --node node-02 --reinstall node-02 --no-drain").says(t, exitRefused, "--install-disk auto", "--wipe-volumes bluestore")
+	g.do("install --yes --node node-02 --reinstall node-02 --no-drain --wipe-volumes EPHEMERAL").says(t, exitRefused, "--install-disk auto", "bluestore")
 	g.do("install --yes --node node-02").says(t, exitRefused, "--wipe-volumes bluestore")
 	g.do("cluster init --install-disk auto").says(t, exitUsage, "no empty disk")
 	g.do("cluster init --install-disk /dev/nvme0n1").says(t, exitDone)
@@ -102,7 +102,7 @@ func TestANewNICGetsTheAddressThatTheOldOneHasJustLeased(t *testing.T) {
 	}
 	g.discover(1, "--yes").says(t, exitDone)
 	g.do("release node-02").says(t, exitDone)
-	g.do("install --yes --node node-02 --reinstall node-02 --no-drain").says(t, exitDone)
+	g.do("install --yes --node node-02 --reinstall node-02 --no-drain --wipe-volumes EPHEMERAL").says(t, exitDone)
 	g.do("cluster health").says(t, exitDone)
 }
 

@@ -106,7 +106,7 @@ func TestI12AVersionThatDoesNotFitTheClusterReachesNoNode(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	reinstall("node-04", "--dry-run").says(t, exitDone, notCompared)
+	reinstall("node-04", "--wipe-volumes", "EPHEMERAL", "--dry-run").says(t, exitDone, notCompared)
 }
 
 // newRaisedSite returns a control plane whose inventory has raised talosVersion and versionContract. The same commit drops

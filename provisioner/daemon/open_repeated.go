@@ -128,16 +128,17 @@ func (oj *openJobs) findOrders(g source.Generation, request install.Request) (ma
 				return nil, err
 			}
 
+			order := install.Order{Job: entry.Run, Machine: machine.Facts, Installation: target.Installation, Unseen: target.Unseen}
+
 			// A retry has the name of the order, which may since have passed to another machine.
 			id, orderedID := request.Cluster+"/"+name, request.Cluster+"/"+machine.Node
 			if !request.Reinstall[id] && orders[orderedID] == nil {
-				id = orderedID
+				id, order.Renamed = orderedID, true
 			}
 			if !request.Reinstall[id] {
 				continue
 			}
 
-			order := install.Order{Job: entry.Run, Machine: machine.Facts, Installation: target.Installation, Unseen: target.Unseen}
 			if orders[id], err = oj.keepOrder(request.Cluster, name, order); err != nil {
 				return nil, err
 			}

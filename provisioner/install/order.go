@@ -16,6 +16,8 @@ type Order struct {
 	// Installation and Unseen are those of record.Target.
 	Installation string
 	Unseen       bool
+	// Renamed means that the machine has another name by now, and that the request has its former one.
+	Renamed bool
 }
 
 // Order returns what confirming the plan allows to wipe. An earlier order that is still open goes on limiting that.
@@ -41,7 +43,7 @@ func (p PlanNode) checkOrder(m *observation.Machine, request Request) *Failure {
 	var f *Failure
 
 	switch {
-	case key != "" && !agrees:
+	case p.order.Renamed, key != "" && !agrees:
 		f = held(CauseIdentity, "it is another machine than the one that job %s was confirmed to wipe", p.order.Job)
 	case isReplaced, p.order.Unseen && m.RunsConfig():
 		f = held(CauseConfigured, "it runs an installation at %s that job %s had not seen when its wipe was confirmed", m.Host, p.order.Job)

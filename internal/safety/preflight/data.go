@@ -70,15 +70,6 @@ func WarnOfUnreadClaims(m *observation.Machine) string {
 	return when(m.Claims != nil && m.Claims.Err != nil && hadPods(m), "its claims were not checked, because Kubernetes cannot be asked")
 }
 
-// foreignKubeconfig stops at a mistake that would otherwise pass for an outage of Kubernetes.
-func foreignKubeconfig(r request) (text, hint string) {
-	if r.Claims == nil || !errors.Is(r.Claims.Err, observation.ErrForeignKubeconfig) {
-		return "", ""
-	}
-
-	return r.Claims.Err.Error(), "its claims cannot be checked with that file"
-}
-
 // hadPods reports whether a machine is a member that may have run workloads.
 func hadPods(m *observation.Machine) bool {
 	if m.Running.WrongPKI && m.Known.Seen.IsZero() { // it has come with the installation of another cluster
@@ -91,6 +82,10 @@ func hadPods(m *observation.Machine) bool {
 }
 
 func unnamedData(r request) (text, hint string) {
+	if r.Claims != nil && errors.Is(r.Claims.Err, observation.ErrForeignKubeconfig) { // it would pass for an outage
+		return r.Claims.Err.Error(), "its claims cannot be checked with that file"
+	}
+
 	unnamed := slices.DeleteFunc(FindData(r.Machine, r.action, r.consent), func(d Data) bool { return r.accepts(d.Name) })
 	if len(unnamed) == 0 {
 		return "", ""

@@ -51,7 +51,6 @@ var rules = []struct {
 	{WipeData, CodeUnreachable, silent},
 	{removes | WipeData, CodeWrongCluster, unproven},
 	{Reinstall, CodeWrongCluster, secretsRefused},
-	{Reinstall, CodeVolumes, foreignKubeconfig},
 
 	{wipes | removes, CodeSingleNode, onlyControlPlane},
 	{wipes | removes, CodeEtcd, etcdNeedsIt},
