@@ -126,6 +126,10 @@ func (c *Controller) Run(ctx context.Context, plan Plan) (Summary, error) {
 	if err := c.gate.countEarlier(); err != nil {
 		return Summary{}, err
 	}
+	// After a rename, only the cluster's CA may lead to its record. The run looks for its cordons there by name.
+	if _, err := c.env.registry().Sync(plan.Cluster); err != nil {
+		return Summary{}, err
+	}
 	ctx, release, err := c.claim(ctx, plan)
 	if err != nil {
 		return Summary{}, err
