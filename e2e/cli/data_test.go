@@ -1,7 +1,9 @@
 package cli_test
 
 import (
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -200,7 +202,7 @@ func TestTheCommandThatNamesAClaimAlsoOverwritesACephLabel(t *testing.T) {
 	}
 }
 
-func TestI14TheKubeconfigOfAnotherClusterHidesNoClaim(t *testing.T) {
+func TestI14AWrongKubeconfigHidesNoClaim(t *testing.T) {
 	t.Parallel()
 
 	s := newUpgradeSite(t, fleet.Config{
@@ -228,6 +230,10 @@ func TestI14TheKubeconfigOfAnotherClusterHidesNoClaim(t *testing.T) {
 			t.Errorf("%q has status %d, or does not name the file:\n%s%s", command, r.status, r.out, r.err)
 		}
 	}
+
+	stale := filepath.Join(t.TempDir(), "kubeconfig")
+	writeFile(t, stale, regexp.MustCompile(`(server: .*):\d+`).ReplaceAllString(textOf(t, kubeconfigs["prod"]), "$1:1"))
+	s.refusesTwice("install", "--node", "node-02", "--reinstall", "node-02", "--no-drain", "--kubeconfig", stale)
 	s.wantHarmed()
 
 	s.provision("wipe", "node-02", "--disk", "/dev/vdd", "--yes", "--kubeconfig", kubeconfigs["prod"]).says(t, exitRefused, "shop/node-02")
@@ -245,6 +251,7 @@ func TestI31ANodeWhoseFileHasMovedKeepsTheClaimsOfItsOldCluster(t *testing.T) {
 				s.provision("install", "--yes").says(t, exitDone)
 			}
 			s.addClaim("node-03", "/opt/local-path-provisioner/pvc-1")
+			s.writeHostFile("node-03", "/var/lib/minio/object")
 
 			if state != "running" {
 				s.undergo("node-03", fleet.PowerLoss)
@@ -260,11 +267,36 @@ func TestI31ANodeWhoseFileHasMovedKeepsTheClaimsOfItsOldCluster(t *testing.T) {
 				refusal = s.inStage("install", "--node", "node-03", "--reinstall", "node-03", "--yes")
 				refusal.says(t, exitRefused, "shop/node-03")
 			}
+			if state == "running" { // no job has seen this directory before
+				refusal.says(t, exitRefused, "/var/lib/minio")
+			}
 			if wipes := s.countWipes("node-03"); wipes != 0 {
 				t.Fatalf("it was wiped %d times", wipes)
 			}
 
 			s.runQuoted(refusal.out+refusal.err, "--wipe-volumes", "--yes").says(t, exitDone)
 		})
+	}
+}
+
+func TestAWorkerOfARenamedClusterIsReinstalledWithoutAFlag(t *testing.T) {
+	t.Parallel()
+
+	// The state then has a record of the cluster, and knows none of its control planes.
+	s := newProdAndStage(t)
+	s.provision("install", "--node", "node-03", "--reinstall", "node-03", "--yes").says(t, exitDone)
+
+	for _, folder := range []string{"nodes", "configs"} {
+		parent := filepath.Join(folderOf(s.Fleet), folder)
+		if err := os.Rename(filepath.Join(parent, "prod"), filepath.Join(parent, "live")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	defaults := filepath.Join(folderOf(s.Fleet), "nodes/live/_defaults.yaml")
+	writeFile(t, defaults, strings.ReplaceAll(textOf(t, defaults), "/prod/", "/live/"))
+
+	provision(t, "install", "--cluster", "live", "--node", "node-02", "--reinstall", "node-02", "--yes", "--config", s.ConfigFile()).says(t, exitDone)
+	if cordoned := s.cordoned(); len(cordoned) > 0 {
+		t.Errorf("%q stay cordoned", cordoned)
 	}
 }

@@ -14,7 +14,7 @@ func resolveOut(file string) (string, error) {
 	case file == "-", !exists(file):
 		return file, nil
 	case !isRegular(file):
-		return "", usageError("%s is not a regular file: pass --out FILE", file)
+		return "", usageError("%s is not a regular file, and would be replaced by one: name a file with --out, or redirect standard output", file)
 	}
 
 	if _, err := os.Readlink(file); err == nil {

@@ -23,6 +23,8 @@ type Claims struct {
 	// Err says why some or all of this is missing. APIFails means that there is a kubeconfig, with which not even the Nodes can be read.
 	Err      error
 	APIFails bool
+	// FileFails means that this kubeconfig is the file of --kubeconfig, without which Kubernetes may well respond.
+	FileFails bool
 }
 
 // ErrForeignKubeconfig means that the file of --kubeconfig leads to the Kubernetes API of another cluster.

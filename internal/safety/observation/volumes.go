@@ -25,6 +25,11 @@ func ReadVolumes(ctx context.Context, node Admin, host string) ([]talos.Volume, 
 }
 
 func (o *Observer) readVolumes(ctx context.Context, m *Machine) {
+	if m.InOtherCluster() && m.RunsConfig() {
+		o.readLayoutInOtherCluster(ctx, m)
+		return
+	}
+
 	admin := o.Admin(m.Node)
 	if admin == nil || m.System != Configured {
 		return
@@ -32,6 +37,22 @@ func (o *Observer) readVolumes(ctx context.Context, m *Machine) {
 	m.Volumes, m.VolumesErr = ReadVolumes(ctx, admin, m.Host)
 	if m.VolumesErr == nil && talos.IsArray(m.SystemDisk) {
 		m.Disks, m.VolumesErr = admin.Disks(ctx, m.Host) // a wipe of the array names its members
+	}
+}
+
+// readLayoutInOtherCluster renews what the record says of a machine whose file has moved, with the credentials that it accepts.
+// A job cannot use those, so its steps go on treating the machine as one that does not respond.
+func (o *Observer) readLayoutInOtherCluster(ctx context.Context, m *Machine) {
+	member, exists := o.Fleet.findFirstOf(m.Membership.Cluster)
+	if !exists {
+		return
+	}
+
+	admin := o.Admin(member)
+	seen := Machine{At: m.At, SystemDisk: admin.Inspect(ctx, m.Host).SystemDisk}
+
+	if seen.Volumes, m.VolumesErr = ReadVolumes(ctx, admin, m.Host); m.VolumesErr == nil {
+		m.Known.Layout = seen.Layout()
 	}
 }
 

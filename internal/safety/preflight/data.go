@@ -81,9 +81,18 @@ func hadPods(m *observation.Machine) bool {
 	return hasBeenReady || m.Listed == observation.Yes || m.Running.Kubernetes.Ready
 }
 
+// hasWrongKubeconfig tells a mistake in the command from an outage of Kubernetes.
+func hasWrongKubeconfig(r request) bool {
+	if r.Claims == nil {
+		return false
+	}
+
+	return errors.Is(r.Claims.Err, observation.ErrForeignKubeconfig) || r.Claims.FileFails && !r.consent.WithoutKubernetes
+}
+
 func unnamedData(r request) (text, hint string) {
-	if r.Claims != nil && errors.Is(r.Claims.Err, observation.ErrForeignKubeconfig) { // it would pass for an outage
-		return r.Claims.Err.Error(), "its claims cannot be checked with that file"
+	if hasWrongKubeconfig(r) {
+		return fmt.Sprintf("its claims cannot be read with the file of --kubeconfig: %v", r.Claims.Err), "fix that file, or omit the flag"
 	}
 
 	unnamed := slices.DeleteFunc(FindData(r.Machine, r.action, r.consent), func(d Data) bool { return r.accepts(d.Name) })

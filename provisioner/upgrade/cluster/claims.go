@@ -22,6 +22,12 @@ func (u *Upgrade) readClaims(ctx context.Context, observed ...*observation.Machi
 	defer cancel()
 
 	observation.ReadClaims(ctx, u.connectForClaims, u.State, observed...)
+
+	for _, m := range observed {
+		if m.Claims != nil {
+			m.Claims.FileFails = m.Claims.APIFails && u.Kubeconfig != ""
+		}
+	}
 }
 
 // connectForClaims does not wait for a dead control plane, because that may be the node in question.
