@@ -262,6 +262,12 @@ func TestI31ANodeWhoseFileHasMovedKeepsTheClaimsOfItsOldCluster(t *testing.T) {
 			}
 			s.moveToStage("node-03")
 
+			// A boot that only looks would make it a machine of the new cluster, whose claims are none.
+			s.inStage("install", "--node", "node-03", "--reinstall", "node-03", "--until", "maintenance", "--yes").says(t, exitRefused, "shop/node-03")
+			if state != "running" && s.machine("node-03").Powered() {
+				t.Fatal("it was powered on")
+			}
+
 			var refusal result
 			for range 2 {
 				refusal = s.inStage("install", "--node", "node-03", "--reinstall", "node-03", "--yes")

@@ -121,7 +121,7 @@ func (p PlanNode) consentToData(consent preflight.Consent, request Request) pref
 	consent.Others, consent.NoWipe = request.scope.others, p.noWipe
 	consent.WithoutKubernetes = request.AcceptDataLoss || p.beforeEtcd
 	consent.Command = commandWithVolumes(p.node, request, p.Reinstall)
-	if p.Reinstall && !p.Manual {
+	if p.Reinstall && p.mayOnlyLook() {
 		consent.NoWipeCommand = reinstallCommand(p.node, Request{Until: UntilMaintenance})
 	}
 
@@ -187,10 +187,13 @@ func (pm *permits) rereadClaims(ctx context.Context, m *observation.Machine, act
 	n.env.readClaims(ctx, n.Cluster, m)
 }
 
+// mayOnlyLook is false for a machine of another cluster, because a run would record it as one of this cluster while it keeps its data.
+func (p PlanNode) mayOnlyLook() bool { return !p.Manual && !p.hasMoved }
+
 // lookInstead lets a silent machine boot without a wipe, if the request does not name the data that it had. If it then reaches
 // maintenance mode, it has no installation, as after the swap of its system disk.
 func (pl *planner) lookInstead(p PlanNode, m *observation.Machine, request Request) PlanNode {
-	if m.System != observation.Silent || request.Until != UntilMaintenance || request.WipeDataDisks != "" || p.Manual {
+	if m.System != observation.Silent || request.Until != UntilMaintenance || request.WipeDataDisks != "" || !p.mayOnlyLook() {
 		return p
 	}
 

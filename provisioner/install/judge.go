@@ -35,6 +35,7 @@ func (pl *planner) judge(ctx context.Context, n inventory.Node, m *observation.M
 	p.installedBy, p.role, p.volumes, p.empty = m.Known.Installed(), m.Role, m.Volumes, m.System == observation.Maintenance
 	p.Manual, p.proof, p.observed = m.Manual(), m.Known.Outlet, time.Now()
 	p.heldForData = Cause(m.Record.Cause) == CauseVolumes
+	_, p.hasMoved = pl.env.findFormerMember(m)
 	if m.RunsConfig() {
 		p.configured = m
 	}

@@ -127,6 +127,8 @@ type PlanNode struct {
 	// empty means that the machine is in maintenance. volumes are those on its disks, if they were read.
 	empty   bool
 	volumes []talos.Volume
+	// hasMoved means that its installation belongs to another cluster of the inventory.
+	hasMoved bool
 	// losses are those of Destroys. They are complete if disksRead.
 	losses    []preflight.Loss
 	disksRead bool

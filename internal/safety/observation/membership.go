@@ -36,7 +36,7 @@ type Registration struct {
 // findMembership asks the running clusters about a machine that its own cluster's credentials do not reach.
 func (o *Observer) findMembership(ctx context.Context, m *Machine, t Target) Membership {
 	switch {
-	case m.System == Unproven && m.Running.WrongPKI && !m.Known.InstalledInCluster():
+	case m.System == Unproven && m.Running.WrongPKI && (t.Loss || !m.Known.InstalledInCluster()):
 		return o.findAcceptingCluster(ctx, m)
 	case m.System != Silent || !t.Membership || m.wasSeenWiped():
 		return Membership{}

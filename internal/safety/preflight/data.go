@@ -92,7 +92,7 @@ func hasWrongKubeconfig(r request) bool {
 
 func unnamedData(r request) (text, hint string) {
 	if hasWrongKubeconfig(r) {
-		return fmt.Sprintf("its claims cannot be read with the file of --kubeconfig: %v", r.Claims.Err), "fix that file, or omit the flag"
+		return fmt.Sprintf("its claims cannot be read with the file of --kubeconfig: %v", r.Claims.Err), "omit that flag, or let the file lead to a running API server of this cluster"
 	}
 
 	unnamed := slices.DeleteFunc(FindData(r.Machine, r.action, r.consent), func(d Data) bool { return r.accepts(d.Name) })
