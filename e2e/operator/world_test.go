@@ -79,7 +79,9 @@ func startWorld(t *testing.T, program string, s story) *world {
 	w.repo.publish(remote)
 	w.startDaemon()
 
-	if !s.hasDaemon {
+	if s.hasDaemon { // settle would take a daemon that is slow to start for one that knows no member
+		w.await("the daemon's first probe", func() bool { return !w.readActivity().probed.IsZero() })
+	} else {
 		w.run(installCommand) // the state knows the machines, as it does after their installation
 	}
 
