@@ -39,7 +39,7 @@ func TestRenderedFilesBootNodesByDNSMasq(t *testing.T) {
 	// The kernel and the guest print the command line. iPXE puts the name of the kernel's file
 	// before the arguments.
 	want := "ommand line: kernel-amd64 initrd=initramfs.xz ip=10.90.0.21::10.90.0.1:255.255.255.0:node-01:eth0::1.1.1.1:8.8.8.8:10.90.0.1 " +
-		"talos.platform=metal console=ttyS0 slab_nomerge pti=on net.ifnames=0 panic=0 no_timer_check\n"
+		"talos.platform=metal console=ttyS0 slab_nomerge pti=on net.ifnames=0 panic=0 no_timer_check talos.halt_if_installed=1\n"
 	if err := s.servers["node-01"].WaitForLog(waiting, want); err != nil {
 		t.Errorf("node-01 was not booted: %v\ndnsmasq:\n%s", err, log())
 	}
