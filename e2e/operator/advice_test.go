@@ -250,7 +250,7 @@ func (w *world) destroysNeedlessly(command string) bool {
 	needsWipe := func(name string) bool {
 		isEmpty := !w.machine(name).Disk.State().Configured()
 
-		return !w.isBroken[name] && (isEmpty || w.judge.mayWipe(name))
+		return !w.isBroken[name] && (isEmpty || w.hasUselessInstallation(name) || w.judge.mayWipe(name))
 	}
 
 	removed := findNodes(removedNodes.FindString(command))

@@ -202,6 +202,8 @@ func (w *world) isTheCase(a alternative, cause string) bool {
 		return isBroken
 	case strings.HasSuffix(a.when, "has lost its system disk"):
 		return !isBroken && !hasSystem
+	case strings.HasSuffix(a.when, "cannot boot its first installation"):
+		return !isBroken && w.hasUselessInstallation(names[0]) && !w.repo.hasBadVersion()
 	case strings.HasSuffix(a.when, "hangs"):
 		return !isBroken && hasSystem && !w.repo.hasBadVersion()
 	case strings.HasSuffix(a.when, "cannot boot its new Talos"):
@@ -209,6 +211,13 @@ func (w *world) isTheCase(a alternative, cause string) bool {
 	}
 
 	return false
+}
+
+// hasUselessInstallation reports whether a machine's disk has a Talos that does not boot, and that has never been Ready.
+func (w *world) hasUselessInstallation(name string) bool {
+	disk := w.machine(name).Disk.State()
+
+	return disk.Version == unbootableVersion && w.judge.working[name] != disk.Volume
 }
 
 // awaitRecovery lets time pass, once for the same facts.

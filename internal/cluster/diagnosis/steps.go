@@ -67,7 +67,14 @@ func (e examination) offerRepairs(nodes []Node) []advice.Step {
 		fallback = offerBootMenu(nodes)
 	}
 
-	return slices.Concat(cycle, fallback, e.offerReinstall(nodes), e.offerDeadRemoval(nodes))
+	return slices.Concat(e.offerNewInstallation(nodes), cycle, fallback, e.offerReinstall(nodes), e.offerDeadRemoval(nodes))
+}
+
+// offerNewInstallation is for a node that has never worked. It has no data and no previous Talos, and a network boot halts at its disk.
+func (e examination) offerNewInstallation(nodes []Node) []advice.Step {
+	accepts := func(n Node) bool { return n.NeverReady && !n.Heartbeat && !e.awaitsBootstrap() && e.acceptsReinstall(n) }
+
+	return offer(nodes, accepts, "cannot boot its first installation", func(n Node) advice.Step { return e.reinstall([]Node{n}) })
 }
 
 func (e examination) offerPowerCycle(nodes []Node, accepts func(Node) bool) []advice.Step {
