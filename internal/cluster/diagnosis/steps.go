@@ -72,7 +72,9 @@ func (e examination) offerRepairs(nodes []Node) []advice.Step {
 
 // offerNewInstallation is for a node that has never worked. It has no data and no previous Talos, and a network boot halts at its disk.
 func (e examination) offerNewInstallation(nodes []Node) []advice.Step {
-	accepts := func(n Node) bool { return n.NeverReady && !n.Heartbeat && !e.awaitsBootstrap() && e.acceptsReinstall(n) }
+	accepts := func(n Node) bool {
+		return n.NeverReady && !n.Heartbeat && !e.awaitsBootstrap() && e.acceptsReinstall(n)
+	}
 
 	return offer(nodes, accepts, "cannot boot its first installation", func(n Node) advice.Step { return e.reinstall([]Node{n}) })
 }
