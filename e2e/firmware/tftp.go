@@ -96,8 +96,8 @@ func (b *boot) openTFTP(ctx context.Context, server netip.AddrPort) (*transfer, 
 	return t, nil
 }
 
-// receive follows the lock-step of RFC 1350. It acknowledges each block once. It sends the last
-// packet again only after a timeout, never for a duplicate.
+// receive follows the lock-step of RFC 1350. It sends its last packet again after a timeout, and for
+// an unexpected block (EDK2: Mtftp4RrqHandleData in NetworkPkg/Mtftp4Dxe/Mtftp4Rrq.c).
 func (t *transfer) receive(ctx context.Context, request []byte, w io.Writer, limit int64) (int64, error) {
 	blksize, size := 512, int64(0)
 	packet, err := t.roundTrip(ctx, request)
@@ -122,6 +122,8 @@ func (t *transfer) receive(ctx context.Context, request []byte, w io.Writer, lim
 			}
 			next++
 			packet, err = t.roundTrip(ctx, acknowledge(block))
+		case op == opDATA:
+			packet, err = t.roundTrip(ctx, acknowledge(next-1))
 		default:
 			packet, err = t.await(ctx)
 		}
