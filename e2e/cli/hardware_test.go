@@ -271,7 +271,10 @@ func TestI15ANodeThatOnlyAnUpdateHasKeptDownIsNotWiped(t *testing.T) {
 	s.undergo("node-02", fleet.UpdateStaging, fleet.Reset)
 	s.awaitMachine("the update", func() bool { return m.BMC().Trouble().Update != "" })
 
-	run := startCommand(t, append(strings.Fields("install --cluster prod --node node-02 --reinstall node-02 --no-drain --yes -o json --config"), s.ConfigFile())...)
+	// The node is silent, and this fleet has no Kubernetes API that could report its claims.
+	const reinstall = "install --cluster prod --node node-02 --reinstall node-02 --no-drain --wipe-volumes EPHEMERAL --yes -o json --config"
+
+	run := startCommand(t, append(strings.Fields(reinstall), s.ConfigFile())...)
 	run.await("the wait for the update", mentions("waiting up to"))
 
 	startTalos := m.PauseKernel()

@@ -70,7 +70,7 @@ func (e examination) offerRepairs(nodes []Node) []advice.Step {
 	return slices.Concat(e.offerNewInstallation(nodes), cycle, fallback, e.offerReinstall(nodes), e.offerDeadRemoval(nodes))
 }
 
-// offerNewInstallation is for a node that has never worked. It has no data and no previous Talos, and a network boot halts at its disk.
+// offerNewInstallation is for a node that has never worked. It has no previous Talos, and a network boot halts at its disk.
 func (e examination) offerNewInstallation(nodes []Node) []advice.Step {
 	accepts := func(n Node) bool {
 		return n.NeverReady && !n.Heartbeat && !e.awaitsBootstrap() && e.acceptsReinstall(n)
