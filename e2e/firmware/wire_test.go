@@ -97,7 +97,8 @@ func TestSizeIsProbedAsTheFirmwareDoes(t *testing.T) {
 	}
 }
 
-func TestDuplicateBlocksAreNotAcknowledgedTwice(t *testing.T) {
+// A server repeats a block if its acknowledgement was lost.
+func TestADuplicateBlockIsAcknowledgedAgainAndStoredOnce(t *testing.T) {
 	t.Parallel()
 	s := newRawServer(t)
 	acks := make(chan []string, 1)
@@ -107,10 +108,11 @@ func TestDuplicateBlocksAreNotAcknowledgedTwice(t *testing.T) {
 		first, _ := s.receive()
 		s.send(from, "\x00\x03\x00\x0112345678")
 		second, _ := s.receive()
-		s.send(from, "\x00\x03\x00\x0112345678") // a duplicate must not double the traffic (Sorcerer's Apprentice)
+		s.send(from, "\x00\x03\x00\x0112345678")
+		again, _ := s.receive()
 		s.send(from, "\x00\x03\x00\x02end")
 		third, _ := s.receive()
-		acks <- []string{first, second, third}
+		acks <- []string{first, second, again, third}
 	}()
 	var body bytes.Buffer
 	b := newTestBoot(t, EFI)
@@ -119,7 +121,7 @@ func TestDuplicateBlocksAreNotAcknowledgedTwice(t *testing.T) {
 	if err != nil || body.String() != "12345678end" || image.Size != 11 {
 		t.Errorf("body = %q, %+v, %v, want 11 bytes", body.String(), image, err)
 	}
-	want := []string{"\x00\x04\x00\x00", "\x00\x04\x00\x01", "\x00\x04\x00\x02"}
+	want := []string{"\x00\x04\x00\x00", "\x00\x04\x00\x01", "\x00\x04\x00\x01", "\x00\x04\x00\x02"}
 	if diff := cmp.Diff(want, <-acks); diff != "" {
 		t.Errorf("acknowledgements (-want +got):\n%s", diff)
 	}
