@@ -51,7 +51,7 @@ PASSED    := $(if $(findstring -run,$(TESTFLAGS)),No test failed. A package with
 # $(call ALLBUT,FOLDER...) lists all other packages. With -e, a broken package stays in the list, and fails.
 ALLBUT     = $$(go list -e -find ./... | grep -vxF $(patsubst ./%,-e $(MODULE)/%,$(1)))
 
-.PHONY: help build cross check test stress race race-core race-full e2e e2e-fleets e2e-lab e2e-qemu e2e-readme e2e-cluster e2e-vm e2e-talos chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-check deps deps-cluster deps-vm clean
+.PHONY: help build cross check test stress race race-core race-full e2e e2e-fleets e2e-operator e2e-lab e2e-qemu e2e-readme e2e-cluster e2e-vm e2e-talos chaos lint tidy fmt demo demo-dashboard demo-ready demo-upgrade bench bench-boot bench-cluster bench-fleet docs screenshots fuzz image deb release-check deps deps-cluster deps-vm clean
 
 help: ## Show this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -77,7 +77,7 @@ race: ## Run the tests of `make test`, except for e2e/cli, with the race detecto
 race-core: ## The same for bmc, pxe, the store and the daemon
 	@$(SHORTRACE) ./bmc/... ./pxe/... ./provisioner/store/... ./provisioner/daemon/...
 
-race-full: deps ## Run the tests of e2e-fleets and e2e-qemu with the race detector (root; over an hour)
+race-full: deps ## Run the tests of e2e-fleets, e2e-operator and e2e-qemu with the race detector (root; over an hour)
 	@status=0; \
 	  $(FULLRACE) $(RACESHARED) $(TESTFLAGS) $(call ALLBUT,$(QEMU) ./e2e/cluster) || status=1; \
 	  $(FULLRACE) $(QEMUSHARED) $(TESTFLAGS) $(QEMU) || status=1; \
@@ -86,13 +86,17 @@ race-full: deps ## Run the tests of e2e-fleets and e2e-qemu with the race detect
 stress: ## Repeat the fleet tests of the files that differ from BASE (main) COUNT (20) times, under CPU load
 	@$(STATIC) bash e2e/stress.sh '$(or $(BASE),main)' '$(or $(COUNT),20)' $(SHARED) $(TESTFLAGS)
 
-e2e: ## Run e2e-fleets, e2e-lab and e2e-qemu in turn, even if one fails (root); FULL=1 adds the rare boots
+e2e: ## Run e2e-fleets, e2e-operator, e2e-lab and e2e-qemu in turn, even if one fails (root); FULL=1 adds the rare boots
 	@[ "$$(id -u)" = 0 ] || { echo 'make e2e installs packages and makes network namespaces, so run it as root. `make test` needs no root.' >&2; exit 2; }
-	@bash tools/targets.sh e2e-fleets e2e-lab e2e-qemu
+	@bash tools/targets.sh e2e-fleets e2e-operator e2e-lab e2e-qemu
 	@$(if $(findstring -run,$(TESTFLAGS)),echo 'A target with "DONE 0 tests" has none that -run matches.')
 
-e2e-fleets: deps ## Run all tests that need neither QEMU nor real Talos, the slow ones too (root)
-	@$(E2ETEST) $(SHARED) $(TESTFLAGS) $(call ALLBUT,$(QEMU) ./e2e/cluster)
+e2e-fleets: deps ## Run the tests that need neither QEMU nor real Talos, the slow ones too, except for e2e-operator (root)
+	@$(E2ETEST) $(SHARED) $(TESTFLAGS) $(call ALLBUT,$(QEMU) ./e2e/cluster ./e2e/operator)
+
+# Each of its worlds polls real API servers for as long as it runs. Beside other packages, that starves both.
+e2e-operator: deps ## Let the simulated operator go through its bad days (root)
+	@$(E2ETEST) $(SHARED) $(TESTFLAGS) ./e2e/operator
 
 e2e-lab: deps ## Adopt and change one cluster of real Talos in containers (root)
 	@$(E2ETEST) -count=1 $(TESTFLAGS) ./e2e/cluster
