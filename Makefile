@@ -202,7 +202,7 @@ deps: ## Install what the end-to-end tests need (QEMU, OVMF, iPXE, a kernel, Tal
 	bash e2e/deps.sh
 	bash e2e/internal/taloslab/deps.sh
 
-deps-cluster: deps ## Add what e2e-cluster needs: the previous minor version of Talos and its etcd, a stand-in for the next one, CloudNativePG and PostgreSQL
+deps-cluster: deps ## Add what e2e-cluster needs: the two previous minor versions of Talos, CloudNativePG and PostgreSQL
 	bash e2e/internal/taloslab/deps.sh cluster
 
 deps-vm: deps ## Add what e2e-vm needs: the previous Talos, Debian's kernel and boot loader, and a Talos that fails to boot

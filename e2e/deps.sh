@@ -13,7 +13,6 @@
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/dhcrelay/      ISC's DHCP relay
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/systemd-boot/  systemd's EFI stub for UKIs
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/sbsigntool/    sbsign, which signs UKIs
-#   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/talosctl/      talosctl, built from e2e/talosctl/go.mod
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/openipmi/      ipmi_sim, a BMC that speaks IPMI
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/etcd/          etcd
 #   ${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/prometheus/    Prometheus, and promtool, which checks metrics and alert rules
@@ -33,8 +32,6 @@ DHCRELAY=$CACHE/dhcrelay
 BOOTEFI=$CACHE/systemd-boot
 SBSIGN=$CACHE/sbsigntool
 STUB=usr/lib/systemd/boot/efi/linuxx64.efi.stub
-TALOSCTL=$CACHE/talosctl/talosctl
-TALOSCTL_MODULE=$(cd "$(dirname "$0")" && pwd)/talosctl
 ETCD=$CACHE/etcd
 OPENIPMI=$CACHE/openipmi
 PROMETHEUS=$CACHE/prometheus
@@ -143,12 +140,6 @@ ipxe_good() {
 	[ -d "$IPXE" ] && (cd "$IPXE" && printf '%s\n' "$IPXE_SUMS" | sha256sum --check --status 2>/dev/null)
 }
 
-# talosctl_good succeeds if talosctl exists and has the version in go.mod.
-talosctl_good() {
-	version=$(awk '$1 == "github.com/siderolabs/talos" { print $2 }' "$TALOSCTL_MODULE/go.mod")
-	[ -x "$TALOSCTL" ] && "$TALOSCTL" version --client 2>/dev/null | grep -qF "$version"
-}
-
 # kube_good succeeds if the programs of Kubernetes exist and have the version of one of their two sources.
 kube_good() {
 	kube_version=$(awk '/k8s.io\/kubernetes v/ { sub(/^require /, ""); print $2 }' "$KUBE_MODULE/go.mod")
@@ -188,12 +179,11 @@ kernel_good() {
 }
 
 unpacked_good() {
-	ipxe_good && kernel_good "$KERNEL" && kernel_good "$KERNEL_ARM64" && present "$DHCRELAY/usr/sbin/dhcrelay" && present "$BOOTEFI/$STUB" && present "$SBSIGN/usr/bin/sbsign" && present "$ETCD/usr/bin/etcd" && present "$OPENIPMI/usr/bin/ipmi_sim" && present "$PROMETHEUS/usr/bin/promtool" && axe_good && talosctl_good && kube_good && sops_good && helm_good && kubectl_good && weed_good
+	ipxe_good && kernel_good "$KERNEL" && kernel_good "$KERNEL_ARM64" && present "$DHCRELAY/usr/sbin/dhcrelay" && present "$BOOTEFI/$STUB" && present "$SBSIGN/usr/bin/sbsign" && present "$ETCD/usr/bin/etcd" && present "$OPENIPMI/usr/bin/ipmi_sim" && present "$PROMETHEUS/usr/bin/promtool" && axe_good && kube_good && sops_good && helm_good && kubectl_good && weed_good
 }
 
 report() {
 	say "iPXE binaries: $IPXE"
-	say "talosctl: $TALOSCTL"
 	say "Kubernetes: $KUBE"
 	say "sops: $SOPS"
 	say "Helm: $HELM"
@@ -303,19 +293,6 @@ fetch_axe() {
 	axe_good || fail "the downloaded axe-core is not the one the tests were written for (SHA-256 differs): compare AXE_SUM in $0"
 }
 
-# build_talosctl builds talosctl from source, in a separate module. The first build takes
-# minutes. Debian has no talosctl, and conda-forge's is older than the API under test.
-build_talosctl() {
-	command -v go >/dev/null 2>&1 || fail "there is no Go to build talosctl with: install the version that go.mod names"
-	say "building talosctl $version"
-	mkdir -p "${TALOSCTL%/*}"
-	(cd "$TALOSCTL_MODULE" && CGO_ENABLED=0 go build -trimpath \
-		-ldflags "-s -w -X github.com/siderolabs/talos/pkg/machinery/version.Tag=$version" \
-		-o "$TALOSCTL.new" github.com/siderolabs/talos/cmd/talosctl) ||
-		fail "talosctl cannot be built: check the network (a Go module proxy) and the space in the Go caches"
-	mv "$TALOSCTL.new" "$TALOSCTL"
-}
-
 # fetch_conda PACKAGE=VERSION DIR PROGRAM... takes ready-made programs from conda-forge, if this machine has micromamba.
 fetch_conda() {
 	present micromamba || return 1
@@ -410,7 +387,6 @@ main() {
 	present "$OPENIPMI/usr/bin/ipmi_sim" || fetch_unpacked openipmi "$OPENIPMI"
 	present "$PROMETHEUS/usr/bin/promtool" || fetch_unpacked prometheus "$PROMETHEUS"
 	axe_good || fetch_axe
-	talosctl_good || build_talosctl
 	kube_good || fetch_kube || build_kube
 	sops_good || fetch_sops || build_sops
 	helm_good || fetch_helm || build_helm

@@ -97,7 +97,7 @@ var fileCases = map[string]fileCase{
 	"a machine config in place of its path": {"machineConfig: |\n  machine:\n    token: hunter2\n", "1:16: error: machineConfig … multiple lines …"},
 	"a patch in place of its path":          {"configPatches:\n- |\n  machine:\n    token: hunter2\n", "2:3: error: configPatches … multiple lines …"},
 	"a path with spaces around it":          {"talosconfig: ' a'", "1:14: error: talosconfig \" a\" is not a path; … spaces …"},
-	"version too old":                       {"talosVersion: v1.8.4", "1:15: error: talosVersion \"v1.8.4\" is not supported; … v1.9 to v1.14, or the untested v1.15"},
+	"version too old":                       {"talosVersion: v1.8.4", "1:15: error: talosVersion \"v1.8.4\" is not supported; … v1.9 to v1.15, or the untested v1.16"},
 	"version too new":                       {"talosVersion: v2.9.0", "1:15: error: talosVersion \"v2.9.0\" is more than one minor version newer … runs it already"},
 	"variable in the path":                  {"kernelArgs: talos.config=https://c.example/${uuid}/c.yaml", "1:13: error: kernelArgs has a variable in the path of talos.config=, where Talos does not replace it; put it into the query, like http://10.0.0.1/config?uuid=${uuid}"},
 	"unknown variable":                      {"kernelArgs: talos.config=https://c.example/?a=${asset}", "1:13: error: kernelArgs … \"${asset}\" in talos.config=, … ${uuid}, ${serial}, ${mac}, ${hostname}, ${code}"},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
+	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 
 	"github.com/talos-provision/provision/e2e/fleet"
@@ -155,7 +156,7 @@ func TestARotationByTalosctlIsRecognisedAndImportedByTheNamedCommand(t *testing.
 	s.provision("cluster", "health").says(t, exitDone)
 
 	// This is what talosctl leaves if it is interrupted after its first pass.
-	ca, err := secrets.NewTalosCA(time.Now())
+	ca, err := secrets.NewTalosCA(time.Now(), config.TalosVersion1_14)
 	if err != nil {
 		t.Fatal(err)
 	}

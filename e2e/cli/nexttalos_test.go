@@ -11,15 +11,16 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 const (
-	knownTalos    = "v1.14.1"
-	untestedTalos = "v1.15.0"
-	distantTalos  = "v1.17.0"
+	knownTalos    = "v1.15.0"
+	untestedTalos = "v1.16.0"
+	distantTalos  = "v1.18.0"
 
 	futureKey      = "machine." + talosnode.FutureKey
 	futureDocument = "---\napiVersion: v1alpha1\nkind: " + talosnode.FutureKind + "\nsetting: stays\n"
@@ -83,7 +84,7 @@ func TestADaemonLeavesTheFirstUpgradeToAnUntestedTalosToAnOperator(t *testing.T)
 	t.Parallel()
 	s := newGitSite(t, fleet.Config{Clusters: oneAndTwoWorkers, TalosVersion: knownTalos}, "  autoUpgrade: true\n", "")
 
-	edit(t, s.Fleet, "nodes/_defaults.yaml", "talosVersion:", "kubernetesVersion: v1.38.0\ntalosVersion:")
+	edit(t, s.Fleet, "nodes/_defaults.yaml", "talosVersion:", "kubernetesVersion: v1.39.0\ntalosVersion:")
 	s.pushTalos(knownTalos, untestedTalos)
 	s.d.untilCondition("out of sync", func(c web.Condition) bool { return c.Status == web.ConditionOutOfSync })
 	s.command("--node", "node-03", "--yes").says(t, exitDone)
@@ -99,8 +100,8 @@ func TestADaemonLeavesTheFirstUpgradeToAnUntestedTalosToAnOperator(t *testing.T)
 	pasteNext(t, s.Fleet, s.provision("status"))
 	s.untilReady()
 
-	s.pushTalos(untestedTalos, "v1.15.1")
-	s.d.until("the patch release", func() bool { return s.running()["node-01"] == "v1.15.1" })
+	s.pushTalos(untestedTalos, "v1.16.1")
+	s.d.until("the patch release", func() bool { return s.running()["node-01"] == "v1.16.1" })
 }
 
 func TestANodeOfTheNextTalosKeepsWhatIsUnknownThroughEveryJob(t *testing.T) {
@@ -128,7 +129,7 @@ func TestANodeOfTheNextTalosKeepsWhatIsUnknownThroughEveryJob(t *testing.T) {
 	put(t, s.Fleet, "p.yaml", "machine: {sysctls: {vm.swappiness: '10'}, env: {NEEDS: reboot}}\n")
 
 	for _, job := range [][]string{
-		{"config", "apply"}, {"reboot"}, {"upgrade", "--to", "v1.15.1"}, {"upgrade", "--kubernetes", "v1.38.0"},
+		{"config", "apply"}, {"reboot"}, {"upgrade", "--to", "v1.16.1"}, {"upgrade", "--kubernetes", "v1.39.0"},
 	} {
 		s.provision(append(job, "--yes")...).says(t, exitDone)
 		s.wantFutureKept(strings.Join(job, " "))
@@ -138,14 +139,14 @@ func TestANodeOfTheNextTalosKeepsWhatIsUnknownThroughEveryJob(t *testing.T) {
 		t.Errorf("the older Talos could not read the config, but the plan has only %v", codes)
 	}
 
-	edit(t, s.Fleet, "nodes/_defaults.yaml", "talosVersion:", "kubernetesVersion: v1.37.0\ntalosVersion:")
-	if r := s.provision("plan"); !strings.Contains(r.out, string(upgrade.CodeKubernetesDowngrade)) || strings.Contains(r.out, "-> v1.37.0") {
+	edit(t, s.Fleet, "nodes/_defaults.yaml", "talosVersion:", "kubernetesVersion: v1.38.0\ntalosVersion:")
+	if r := s.provision("plan"); !strings.Contains(r.out, string(upgrade.CodeKubernetesDowngrade)) || strings.Contains(r.out, "-> v1.38.0") {
 		t.Errorf("after a revert of Kubernetes, the plan is:\n%s", r.out)
 	}
 
-	s.provision("upgrade", "--kubernetes", "v1.39.0", "--dry-run").says(t, exitRefused)
+	s.provision("upgrade", "--kubernetes", "v1.40.0", "--dry-run").says(t, exitRefused)
 
-	if codes := s.plannedCodes("--to", "v1.16.0"); !slices.Contains(codes, upgrade.CodeTalosTooNew) {
+	if codes := s.plannedCodes("--to", "v1.17.0"); !slices.Contains(codes, upgrade.CodeTalosTooNew) {
 		t.Errorf("two minor versions ahead, the plan has %v", codes)
 	}
 }
@@ -198,4 +199,24 @@ func TestAClusterOfTheNextTalosIsInstalled(t *testing.T) {
 
 	s.provision("install", "--yes").says(t, exitDone)
 	s.allRun(untestedTalos)
+}
+
+func TestI12ARestoreWipesNoUntestedTalosThatHidesItsEtcdMembership(t *testing.T) {
+	t.Parallel()
+
+	for name, isHidden := range map[string]bool{"hidden": true, "reported": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			s := newRestoreSite(t, fleet.Config{TalosVersion: untestedTalos, Adjust: func(m *fleet.Machine) { m.Faults.NoEtcdMembership = isHidden }})
+
+			if isHidden {
+				s.refuses(string(preflight.CodeUnreachable), "--accept-data-loss")
+				return
+			}
+
+			s.restore("--accept-data-loss", "--yes").says(t, exitDone)
+			s.isRestored("backed up", 1, threePlanes...)
+		})
+	}
 }

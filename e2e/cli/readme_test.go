@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	readmeDefaults = `talosVersion: v1.14.1
+	readmeDefaults = `talosVersion: v1.15.0
 kubernetesVersion: v1.36.3
-versionContract: v1.14
+versionContract: v1.15
 clusterEndpoint: https://k8s.example.com:6443
 gateway: %s
 secretsBundle: ../../configs/secrets.yaml
@@ -41,7 +41,7 @@ install: true
 func readmeExamples(t *testing.T) map[string]string {
 	t.Helper()
 	f := startFleetAlways(t, fleet.Config{
-		Cluster: "k8s-prod", Nodes: 3, PerChassis: 1, TalosVersion: "v1.14.1",
+		Cluster: "k8s-prod", Nodes: 3, PerChassis: 1, TalosVersion: "v1.15.0",
 		TimeScale: 0.01, InstallTime: 100 * time.Millisecond, ReadyTime: 50 * time.Millisecond,
 	})
 	do := func(status int, command string) string {

@@ -18,13 +18,13 @@ const applyConfigs = "sudo provision config apply --cluster prod"
 func TestBadConfigsOfControlPlanesAreRefusedRolledBackOrRepaired(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 3, Contract: taloslab.PreviousContract}, firewallWithoutEtcd, crashingAPIServer, crashingEtcd, newControlPlaneAddress, coldStart)
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 3, Contract: taloslab.LegacyContract}, firewallWithoutEtcd, crashingAPIServer, crashingEtcd, newControlPlaneAddress, coldStart)
 }
 
 func TestBadConfigsOfAWorkerAreRefusedOrRolledBack(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.PreviousContract},
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.LegacyContract},
 		etcdWithoutSpace, failingControllerBesideANewManifest, mirrorWithoutImages, kubeletCertificateWithoutApprover,
 		hostnameOfAnother, unknownSysctl, refusedLabels, killedInATrial, coldStart)
 }

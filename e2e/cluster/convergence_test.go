@@ -81,7 +81,7 @@ func raiseNoSpace(t *testing.T, n *taloslab.Node) {
 	config, err := configloader.NewFromBytes(n.Config())
 	must(err)
 	// The CA signs its own certificate, which may also be that of a client.
-	ca, roots := config.Cluster().Etcd().CA(), x509.NewCertPool()
+	ca, roots := config.EtcdCAConfig().IssuingCA(), x509.NewCertPool()
 	client, err := tls.X509KeyPair(ca.Crt, ca.Key)
 	must(err)
 	roots.AppendCertsFromPEM(ca.Crt)

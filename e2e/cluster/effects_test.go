@@ -38,7 +38,7 @@ func runSteps(t *testing.T, spec taloslab.Spec, steps ...step) {
 func TestI21KeysTakeEffectOnRealTalosWhenTheTableSays(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, TwoNetworks: true, Contract: taloslab.PreviousContract},
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, TwoNetworks: true, Contract: taloslab.LegacyContract},
 		effectNow, effectAtRegistration, effectAfterReboot, effectWithManifests, effectPending, effectBreaking, coldStart)
 }
 

@@ -39,13 +39,13 @@ func containerLog(name string) string {
 func TestAnUpgradeIsRefusedUntilTheFlagsFitTheNextTalos(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	taloslab.RunVersion(t, taloslab.PreviousTalos, 30*time.Minute, func(l *taloslab.Lab) {
+	taloslab.RunVersion(t, taloslab.LegacyTalos, 30*time.Minute, func(l *taloslab.Lab) {
 		const patch = `cluster:
   controllerManager: {extraArgs: {node-cidr-mask-size: "25"}}
   apiServer: {extraArgs: {tls-min-version: VersionTLS12}}
   etcd: {extraArgs: {experimental-warning-apply-duration: 200ms}}
 `
-		const upgrade = "sudo provision upgrade --cluster prod --single-node --to " + taloslab.TalosVersion
+		const upgrade = "sudo provision upgrade --cluster prod --single-node --to " + taloslab.PreviousTalos
 		const settings = "configs/prod/controlplane/20-settings.yaml"
 		c := l.StartCluster(taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, ControlPlanePatch: patch})
 		adopt(l, c)
@@ -65,7 +65,7 @@ func TestRealTalosDoesNotStartWithWhatValidationRefuses(t *testing.T) {
 	t.Parallel()
 	taloslab.Run(t, 30*time.Minute, func(l *taloslab.Lab) {
 		const replacement = "cluster: {controllerManager: {extraArgs: {node-cidr-mask-size-ipv4: '25'}}}\n"
-		c := l.StartCluster(taloslab.Spec{Name: "prod", ControlPlanes: 1, Contract: taloslab.PreviousContract, ControlPlanePatch: replacement})
+		c := l.StartCluster(taloslab.Spec{Name: "prod", ControlPlanes: 1, Contract: taloslab.LegacyContract, ControlPlanePatch: replacement})
 		n := c.Nodes[0]
 		if subnet := nodesOf(t, l, c)[n.Name].Spec.PodCIDR; !strings.HasSuffix(subnet, "/25") {
 			t.Errorf("with the replacement that provision names, the node has the subnet %s", subnet)

@@ -24,7 +24,7 @@ func TestTheManualTakesRealTalosToAClusterManagedFromGit(t *testing.T) {
 	}
 	// A container cannot change its Talos, and the lab has two versions of Kubernetes.
 	page := strings.NewReplacer(
-		"talosVersion: v1.14.2", "talosVersion: "+taloslab.TalosVersion, "kubernetesVersion: v1.37.1", "kubernetesVersion: "+taloslab.NewKubernetes,
+		"talosVersion: v1.15.1", "talosVersion: "+taloslab.TalosVersion, "kubernetesVersion: v1.38.1", "kubernetesVersion: "+taloslab.NewKubernetes,
 	).Replace(string(text))
 	const kubeconfig = lab.Folder + "/k8s-prod.kubeconfig"
 	taloslab.Run(t, 40*time.Minute, func(l *taloslab.Lab) {

@@ -74,7 +74,7 @@ const manifestServer = "10.40.0.1:8081"
 func TestAMigrationChangesOnlyWhatItsPlanNames(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	spec := taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.PreviousContract, OwnCNI: true}
+	spec := taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.LegacyContract, OwnCNI: true}
 	spec.PatchFiles = []patches.File{
 		{Path: "all/sysctl.yaml", Text: sysctlPatch},
 		{Path: "all/cri-part.yaml", Text: criPartPatch},
@@ -104,7 +104,7 @@ func TestAMigrationChangesOnlyWhatItsPlanNames(t *testing.T) {
 func TestAnOverwrittenFileOnlyMovesToItsDocumentWithAReboot(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	spec := taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.PreviousContract, Patch: etcFilePatch}
+	spec := taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.LegacyContract, Patch: etcFilePatch}
 	runSteps(t, spec, func(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 		t.Helper()
 		enter(l, "provision config migrate --cluster prod --yes")

@@ -18,7 +18,7 @@ func TestAMigratedClusterKeepsItsSettingsAndRotatesTheSecretsOfItsDocuments(t *t
 	slow(t)
 	t.Parallel()
 	runSteps(t, taloslab.Spec{
-		Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.PreviousContract,
+		Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.LegacyContract,
 		Patch:             sysctlPatch + "  kubelet: {extraConfig: {maxPods: 200}}\n  nodeLabels: {zone: a}\n",
 		ControlPlanePatch: "cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}\n",
 	}, migrateToDocuments, rotateDocumentSecrets, dropRetiredKeys)

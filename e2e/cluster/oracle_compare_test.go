@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pmezard/go-difflib/difflib"
+	"github.com/aymanbagabas/go-udiff/lcs"
 	"go.yaml.in/yaml/v4"
 )
 
@@ -53,14 +53,11 @@ func undoRenames(before, after observation) observation {
 
 // compareLines minds the order, which matters for authorizers and encryption keys.
 func compareLines(before, after []string) (lines []string) {
-	for _, op := range difflib.NewMatcherWithJunk(before, after, false, nil).GetOpCodes() {
-		if op.Tag == 'e' {
-			continue
-		}
-		for _, line := range before[op.I1:op.I2] {
+	for _, op := range lcs.DiffLines(before, after) {
+		for _, line := range before[op.Start:op.End] {
 			lines = append(lines, "-"+line)
 		}
-		for _, line := range after[op.J1:op.J2] {
+		for _, line := range after[op.ReplStart:op.ReplEnd] {
 			lines = append(lines, "+"+line)
 		}
 	}

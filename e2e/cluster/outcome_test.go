@@ -13,13 +13,13 @@ import (
 func TestConfigsThatStopTheWorkOfAWorkerAreRolledBackWithTheirCause(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.PreviousContract}, brokenKubelets, brokenPodNetwork, wrongGateway, killedInAProbe)
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1, Contract: taloslab.LegacyContract}, brokenKubelets, brokenPodNetwork, wrongGateway, killedInAProbe)
 }
 
 func TestConfigsThatStopTheOnlyControlPlaneAreTakenBackWithTheirCause(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Contract: taloslab.PreviousContract}, brokenStaticPods, misspeltProxyImage)
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Contract: taloslab.LegacyContract}, brokenStaticPods, misspeltProxyImage)
 }
 
 const misspeltProxy = "cluster: {proxy: {image: 'registry.k8s.io/kube-porxy:" + taloslab.OldKubernetes + "'}}\n"
@@ -28,7 +28,7 @@ const misspeltProxy = "cluster: {proxy: {image: 'registry.k8s.io/kube-porxy:" + 
 func TestARevertAloneMakesTheDaemonRepairRealTalos(t *testing.T) {
 	slow(t)
 	t.Parallel()
-	taloslab.RunVersion(t, taloslab.PreviousTalos, 50*time.Minute, func(l *taloslab.Lab) {
+	taloslab.RunVersion(t, taloslab.LegacyTalos, 50*time.Minute, func(l *taloslab.Lab) {
 		c := l.StartCluster(taloslab.Spec{Name: "prod", ControlPlanes: 1, Workers: 1})
 		adopt(l, c)
 		l.WriteFile("provision.yaml", "ipxeDir: /run/lab/ipxe\ndhcp: {mode: off}\nserve: {autoConfigure: true}\nbudgets: {rebootsPerDay: 3}\nupgrade: {verifyTimeout: 15m}\n")

@@ -24,7 +24,7 @@ func TestI27AnUpgradeOfThreeControlPlanesLosesNoReadRequestOrRow(t *testing.T) {
 		adopt(l, c)
 		traffic := c.StartTraffic(slowStart)
 		database := c.StartDatabase()
-		wantVersions(t, c, taloslab.PreviousTalos, "3.6.")
+		wantVersions(t, c, taloslab.PreviousTalos, "3.7.")
 
 		l.SetKeys("nodes/prod/_defaults.yaml", "talosVersion: "+taloslab.TalosVersion+"\n")
 		enter(l, upgradeProd+" --dry-run")

@@ -108,6 +108,7 @@ func (s *vmSite) fitInventory(command string) {
 		l.SetKeys("nodes/k8s-prod/_defaults.yaml", "kubernetesVersion: "+taloslab.NewKubernetes+"\n")
 		patches := l.Patches(l.Contract())
 		if s.isControlPlane {
+			l.SetKeys("nodes/k8s-prod/_defaults.yaml", "legacySections: [cluster.apiServer, cluster.controllerManager, cluster.scheduler]\n")
 			l.WriteFile("configs/k8s-prod/controlplane/lab-vm.yaml", taloslab.VMControlPlanePatch)
 		} else {
 			l.SetKeys("nodes/k8s-prod/node-01.yaml", "interface: "+taloslab.NIC+"\n")

@@ -118,15 +118,10 @@ func (s *vmSite) wipeWhileRunning() {
 	s.wipe("--method zeroes", ceph2)
 }
 
-// wipeActiveVolume needs a reboot on Talos 1.13, which has activated the volume and cannot deactivate it.
+// wipeActiveVolume needs no reboot, because Talos can deactivate the volume since 1.14.
 func (s *vmSite) wipeActiveVolume() {
-	flags := ""
-	if s.lab.Talos == taloslab.PreviousTalos {
-		s.expectRefusal("--disk "+lvm2.Serial, "old-2/osd-block")
-		flags = "--reboot"
-	}
 	s.awaitSteady()
-	s.wipe(flags, lvm2)
+	s.wipe("", lvm2)
 	s.expect(s.ready(s.lab.Talos, s.lab.Talos))
 	if disks := s.talosctl("get disks"); !strings.Contains(disks, lvm2.Serial) || strings.Contains(disks, "dm-0") {
 		s.Errorf("want %s without a mapped device:\n%s", lvm2.Serial, disks)

@@ -136,7 +136,7 @@ func kubernetesFor(version string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, candidate := range []string{constants.DefaultKubernetesVersion, "1.35.0", "1.34.0", "1.33.0", "1.32.0", "1.31.0", "1.30.0"} {
+	for _, candidate := range []string{constants.DefaultKubernetesVersion, "1.37.0", "1.35.0", "1.34.0", "1.33.0", "1.32.0", "1.31.0", "1.30.0"} {
 		kubernetes, err := compatibility.ParseKubernetesVersion(candidate)
 		if err == nil && kubernetes.SupportedWith(talos) == nil {
 			return candidate, nil

@@ -46,7 +46,7 @@ func TestTheManualLeadsFromAnEmptyFolderToAClusterManagedFromGit(t *testing.T) {
 			bmcPassword, fleet.Card{Name: "eno1", NoCable: true}, fleet.Card{Name: "eno2"})
 		reader := l.NewReader(string(page))
 		reader.Limit, reader.Answer = commandTime, newUser
-		want := managedNode{Talos: "v1.14.1", Kubelet: "v1.37.0", Ready: true}
+		want := managedNode{Talos: "v1.15.0", Kubelet: "v1.38.0", Ready: true}
 
 		reader.Follow("Describe the cluster")
 		l.CopyChart("charts/cni")
@@ -64,7 +64,7 @@ func TestTheManualLeadsFromAnEmptyFolderToAClusterManagedFromGit(t *testing.T) {
 			{"Add a node", func() {}},
 			{"Change a patch", func() { want.Sysctl = true }},
 			{"Add a system extension", func() { want.Extension = true }},
-			{"Upgrade", func() { want.Talos, want.Kubelet = "v1.14.2", "v1.37.1" }},
+			{"Upgrade", func() { want.Talos, want.Kubelet = "v1.15.1", "v1.38.1" }},
 		} {
 			reader.Follow(step.heading)
 			step.change()

@@ -165,6 +165,10 @@ type Faults struct {
 	NoTime bool
 	// OnlyTimeServer, if set, has the same effect until the node's config names this server.
 	OnlyTimeServer string
+	// NoNTS has that effect since Talos 1.14, which asks its default server by NTS, until the config names a server.
+	NoNTS bool
+	// NoEtcdMembership stands for a future Talos that reports the membership in another way than 1.15.
+	NoEtcdMembership bool
 	// InstallerError, if set, is the last line of an installer that fails in every first installation.
 	InstallerError string
 	// InstalledVersion, if set, is the version that an installation installs, whatever the image's

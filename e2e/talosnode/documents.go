@@ -28,19 +28,21 @@ var kindsSince = map[string]int{
 	"KubeFlannelCNIConfig": 14, "KubeEtcdEncryptionConfig": 14, "KubeAdmissionControlConfig": 14, "KubeAuditPolicyConfig": 14,
 	"KubeAuthenticationConfig": 14, "KubeAuthorizerConfig": 14, "KubeInlineManifestConfig": 14, "KubeExternalManifestConfig": 14,
 	"KubeStaticPodConfig": 14, "KubeTalosAPIAccessConfig": 14, "KubeCredentialProviderConfig": 14,
+	"EtcdCAConfig": 15, "EtcdMemberConfig": 15, "WorkloadResourceConfig": 15, "DiskSMARTConfig": 15, "SeccompProfileConfig": 15,
 }
 
 // keysSince maps kinds to the keys that they got later, each with the minor version that introduced
 // it. The v1alpha1 document has no kind. The table compares the YAML tags below
-// pkg/machinery/config/types in Talos v1.9.6, v1.10.9, v1.11.6, v1.12.11, v1.13.9 and 1.14. It is
+// pkg/machinery/config/types in Talos v1.9.6, v1.10.9, v1.11.6, v1.12.11, v1.13.9, v1.14.1 and v1.15.0. It is
 // not complete.
 var keysSince = map[string]map[string]int{
-	"":               {"machine.install.grubUseUKICmdline": 12, "cluster.network.cni.flannel.kubeNetworkPoliciesEnabled": 13},
-	"BondConfig":     {"primary": 14},
-	"DHCPv4Config":   {"ignoreRoutes": 14},
-	"EthernetConfig": {"wakeOnLan": 12},
-	"ResolverConfig": {"hostDNS": 14, "nameservers.protocol": 14, "nameservers.tlsServerName": 14},
-	"TimeSyncConfig": {"ntp.useNTS": 14},
+	"":                {"machine.install.grubUseUKICmdline": 12, "cluster.network.cni.flannel.kubeNetworkPoliciesEnabled": 13, "machine.features.trustdCheckExtKeyUsage": 15},
+	"KubePrismConfig": {"readinessCheck": 15},
+	"BondConfig":      {"primary": 15},
+	"DHCPv4Config":    {"ignoreRoutes": 14},
+	"EthernetConfig":  {"wakeOnLan": 12},
+	"ResolverConfig":  {"hostDNS": 14, "nameservers.protocol": 14, "nameservers.tlsServerName": 14},
+	"TimeSyncConfig":  {"ntp.useNTS": 14},
 	"UserVolumeConfig": {
 		"filesystem.projectQuotaSupport": 11, "encryption.keys.lockToState": 11, "volumeType": 12, "mount": 13,
 		"encryption.allowDiscards": 14, "filesystem.xfs": 14, "scrub": 14, "trim": 14,

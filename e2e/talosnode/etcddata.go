@@ -1,9 +1,8 @@
 package talosnode
 
 import (
-	"cmp"
-
-	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/config/config"
+	etcdconfig "github.com/siderolabs/talos/pkg/machinery/config/types/etcd"
 )
 
 // removedMember is the last line of an etcd that starts with the data of a member that its cluster
@@ -12,7 +11,16 @@ const removedMember = "the member has been permanently removed from the cluster"
 
 // etcdImage returns the image of the node's etcd. The caller holds s.mu.
 func (s *system) etcdImage() string {
-	return cmp.Or(s.config.Cluster().Etcd().Image(), constants.EtcdImage+":"+constants.DefaultEtcdVersion)
+	return s.etcdMember().Image()
+}
+
+// etcdMember returns the settings of etcd, or its defaults. The caller holds s.mu.
+func (s *system) etcdMember() config.EtcdMemberConfig {
+	if member := s.config.EtcdMemberConfig(); member != nil {
+		return member
+	}
+
+	return etcdconfig.NewEtcdMemberConfigV1Alpha1()
 }
 
 // pullEtcd returns when etcd's image is there, and a bootstrap that was requested meanwhile is done.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	etcdconfig "github.com/siderolabs/talos/pkg/machinery/config/types/etcd"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -25,9 +26,9 @@ var etcdTag = regexp.MustCompile(`:v?3\.(\d+)\.`)
 // etcdMinor returns the minor version of the etcd 3 that this boot starts (Talos: DefaultEtcdVersion in
 // pkg/machinery/constants).
 func (s *system) etcdMinor() int {
-	// Etcd().Image() would fill in the default of the newest Talos.
-	if raw := s.config.RawV1Alpha1(); raw != nil && raw.ClusterConfig != nil && raw.ClusterConfig.EtcdConfig != nil {
-		if tag := etcdTag.FindStringSubmatch(raw.ClusterConfig.EtcdConfig.ContainerImage); tag != nil {
+	// Without a pin, Image returns the default of the newest Talos.
+	if image := s.etcdImage(); image != etcdconfig.NewEtcdMemberConfigV1Alpha1().Image() {
+		if tag := etcdTag.FindStringSubmatch(image); tag != nil {
 			minor, _ := strconv.Atoi(tag[1]) // it has only digits
 			return minor
 		}

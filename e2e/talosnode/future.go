@@ -16,7 +16,7 @@ const (
 	FutureKind = "FutureConfig"
 	FutureKey  = "future"
 
-	firstFutureMinor = 15
+	firstFutureMinor = 16
 )
 
 // futureConfig has the bytes that the node got, like every config that Talos has loaded.

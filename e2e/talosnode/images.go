@@ -66,7 +66,7 @@ func (s *system) imagesIn(namespace common.ContainerdNamespace) (names []string)
 			names = append(names, image.name)
 		}
 	}
-	if namespace != common.ContainerdNamespace_NS_CRI && s.progress.etcdWaits && !s.progress.etcdPulls && s.progress.pulling.id != "etcd" && s.config.Machine().Type().IsControlPlane() {
+	if namespace != common.ContainerdNamespace_NS_CRI && s.progress.etcdWaits && s.listsEtcd() && !s.progress.etcdPulls && s.progress.pulling.id != "etcd" && s.config.Machine().Type().IsControlPlane() {
 		names = append(names, s.etcdImage())
 	}
 	slices.Sort(names)

@@ -17,8 +17,8 @@ import (
 const upgradeFallback = 6
 
 // oldestHosts maps the minor version of a Talos 1 installer to the oldest minor version that it
-// replaces. An installer also replaces one newer minor version. The row of 1.15 continues the others.
-var oldestHosts = map[int]int{8: 5, 9: 8, 10: 8, 11: 9, 12: 10, 13: 11, 14: 12, 15: 13}
+// replaces. An installer also replaces one newer minor version. The row of 1.16 continues the others.
+var oldestHosts = map[int]int{8: 5, 9: 8, 10: 8, 11: 9, 12: 10, 13: 11, 14: 12, 15: 13, 16: 14}
 
 // preflight returns the error with which the installer refuses before it writes anything. The texts
 // are its own (Talos: cmd/installer/pkg/install/preflight.go).

@@ -53,7 +53,7 @@ func (s *system) join() {
 	}
 	s.cluster = s.node.cfg.Clusters.of(s.config.DiscoveryIdentityConfig().ClusterID(), s.config.K8sClusterConfig().ClusterName())
 	disk := s.disk()
-	s.etcdCrash, s.progress.etcdPulls = s.node.cfg.Faults.EtcdCrash, s.node.cfg.PullEtcd != nil
+	s.etcdCrash, s.progress.etcdPulls = s.node.cfg.Faults.EtcdCrash, s.node.cfg.PullEtcd != nil && !s.act.etcdController
 	s.cluster.change(func() {
 		p := s.cluster.peers[s.key()]
 		if p == nil {
@@ -81,7 +81,7 @@ func (s *system) join() {
 			p.etcd, s.etcdCrash = 0, removedMember
 		}
 		if controlPlane {
-			etcd := s.config.Cluster().Etcd()
+			etcd := s.etcdMember()
 			p.etcdAdvertises, p.etcdListens, p.etcdQuota = etcd.AdvertisedSubnets(), etcd.ListenSubnets(), quotaOf(etcd.ExtraArgs())
 			crash := p.startsEtcd(s.etcdMinor())
 			s.etcdCrash = cmp.Or(s.etcdCrash, crash, flagError(etcd.ExtraArgs()))
@@ -153,7 +153,7 @@ func (s *system) startEtcd() bool {
 		return false
 	}
 	s.advance(func(p *progress) { p.etcdWaits = true })
-	if !s.pullEtcd() {
+	if !s.awaitEtcdLaunch() || !s.pullEtcd() {
 		return false
 	}
 	for !isMember() && s.etcdCrash != removedMember {

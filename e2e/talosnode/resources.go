@@ -11,7 +11,6 @@ import (
 	"github.com/cosi-project/runtime/pkg/resource/meta"
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/cosi-project/runtime/pkg/state/impl/inmem"
-	"github.com/cosi-project/runtime/pkg/state/impl/namespaced"
 	"github.com/cosi-project/runtime/pkg/state/registry"
 	"github.com/siderolabs/talos/pkg/machinery/cel"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block/blockhelpers"
@@ -46,8 +45,7 @@ var sensitiveTypes = map[resource.Type]bool{
 // fill creates the node's COSI resources.
 func (s *system) fill() error {
 	// The history is short, because little changes here and thousands of nodes share one process.
-	build := inmem.NewStateWithOptions(inmem.WithHistoryMaxCapacity(16), inmem.WithHistoryInitialCapacity(4), inmem.WithHistoryGap(1))
-	s.resources = state.WrapCore(namespaced.NewState(func(ns resource.Namespace) state.CoreState { return build(ns) }))
+	s.resources = state.WrapCore(inmem.NewStateWithOptions(inmem.WithHistoryMaxCapacity(256), inmem.WithHistoryInitialCapacity(4), inmem.WithHistoryGap(1)))
 	if err := registerTypes(s.life, s.resources, s.act); err != nil {
 		return err
 	}
@@ -92,6 +90,9 @@ func definedTypes(act behaviour) []meta.ResourceWithRD {
 	}
 	if act.removesHolders {
 		types = append(types, &storage.LVMPhysicalVolumeStatus{}, &storage.LVMPhysicalVolumeSpec{}, &storage.MDArrayStatus{})
+	}
+	if act.etcdController {
+		types = append(types, &etcd.MembershipStatus{}, &etcd.BootstrapRequest{})
 	}
 	if act.versionResource {
 		types = append(types, &runtime.Version{})

@@ -37,7 +37,7 @@ func (s *system) services() []service {
 	}
 	all := []service{up("apid"), up("auditd"), up("containerd"), up("cri"), up("dashboard")}
 	startsControlPlane := s.config != nil && s.config.Machine().Type().IsControlPlane() && !s.progress.paused
-	if startsControlPlane {
+	if startsControlPlane && s.listsEtcd() {
 		etcd := service{"etcd", statePreparing, "Running pre state"}
 		switch {
 		case s.progress.pulling.id == "etcd":

@@ -27,6 +27,8 @@ type progress struct {
 	// etcdPulls means that the image of etcd has not arrived, and bootstrapAsked that a bootstrap
 	// waits for it.
 	etcdPulls, bootstrapAsked bool
+	// etcdLaunched means that Talos 1.15 has loaded the service.
+	etcdLaunched bool
 	// pulling is the service that cannot pull its image, or the zero service.
 	pulling service
 	// etcdRemoved means that the member was removed while it ran, and etcdSick that it runs without its
@@ -165,6 +167,7 @@ func (s *system) refreshCluster() {
 		modify(s, etcd.NewSpec(etcd.NamespaceName, etcd.SpecID), func(r *etcd.Spec) {
 			r.TypedSpec().Image, r.TypedSpec().AdvertisedAddresses = s.etcdImage(), advertised
 		})
+		s.refreshMembership()
 	}
 	before := s.wants
 	if s.refreshComponents(); s.wants != before {

@@ -35,6 +35,9 @@ func (s *system) hasTime() bool {
 	if only := s.node.cfg.Faults.OnlyTimeServer; only != "" {
 		return slices.Contains(s.timeServers(), only)
 	}
+	if minor, _ := minorOf(s.version); s.node.cfg.Faults.NoNTS && minor >= 14 {
+		return !slices.Equal(s.timeServers(), []string{constants.DefaultNTPServer})
+	}
 	return !s.node.cfg.Faults.NoTime
 }
 

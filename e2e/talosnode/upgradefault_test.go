@@ -53,7 +53,7 @@ func TestTheInstallerRefusesHostsThatAreTooOldOrTooNew(t *testing.T) {
 	m := ready(t, talosnode.Config{})
 	for version, want := range map[string]string{
 		"v1.11.6": "pre-flight checks failed: host version 1.13.9 is too new to downgrade to Talos 1.11.6",
-		"v1.16.0": "pre-flight checks failed: upgrades to version 1.16.0 are not supported",
+		"v1.17.0": "pre-flight checks failed: upgrades to version 1.17.0 are not supported",
 	} {
 		code, said := lifecycle(t, m.admin, imageOf(version))
 		if code != 1 || !strings.HasSuffix(strings.TrimSpace(said), want) {

@@ -50,10 +50,17 @@ type behaviour struct {
 	resetsDirectories bool
 	// removesHolders means that LVMService and MDService exist, and the resources of the namespace storage.
 	removesHolders bool
+	// etcdController means that etcd only becomes a service, and its image is only pulled, once the node has data, is bootstrapped
+	// or joins. Until then, only its EtcdMembershipStatus exists.
+	etcdController bool
 }
 
 // behaviours are sorted from new to old.
 var behaviours = []behaviour{
+	{
+		from: 15, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, unattended: true, noRebootMode: true,
+		wipesInMaintenance: true, healthNeedsFlannel: true, dropsWiped: true, resetsDirectories: true, removesHolders: true, etcdController: true,
+	},
 	{from: 14, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, unattended: true, noRebootMode: true, wipesInMaintenance: true, healthNeedsFlannel: true, dropsWiped: true, resetsDirectories: true, removesHolders: true},
 	{from: 13, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true, dropsWiped: true},
 	{from: 12, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true, dropsWiped: true},

@@ -19,10 +19,10 @@ func configMigrateCommand(a *app) *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{
 		Use:   "migrate",
-		Short: "Rewrite a cluster's patches for the config documents of Talos 1.14; touches no node",
-		Long: `migrate moves the v1alpha1 keys of a cluster's patches into the documents of Talos 1.14,
-and raises its versionContract. Comments, templates and encryption are kept. New patches
-write out what v1alpha1 implied, and switch off the defaults that are new in the contract.
+		Short: "Rewrite a cluster's patches for the config documents of its Talos; touches no node",
+		Long: `migrate moves the v1alpha1 keys of a cluster's patches into the documents of its Talos, 1.14
+or newer, and raises its versionContract. Comments, templates and encryption are kept. New
+patches write out what v1alpha1 implied, and switch off the new defaults of the contract.
 A section that would change stays in v1alpha1, with a note on how to move it.
 
 It shows a diff, and writes only if every node's config is valid and has the same effective

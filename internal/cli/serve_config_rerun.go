@@ -123,11 +123,8 @@ func (d *daemonSetup) tellChanges(text []byte) error {
 	for _, hook := range hooks {
 		secrets = append(secrets, hook.URL)
 	}
-	diff, err := d.earlier.Diff(text, secrets)
-	switch {
-	case err != nil:
-		return err
-	case diff == "":
+	diff := d.earlier.Diff(text, secrets)
+	if diff == "" {
 		return tell(d.out, "%s is up to date\n", d.flags.out)
 	}
 	if _, err := d.out.Write([]byte(diff)); err != nil {

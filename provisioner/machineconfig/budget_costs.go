@@ -19,7 +19,7 @@ const (
 // limited returns a function of the library that is refused before it makes or does too much.
 func (b *budget) limited(f function) func(...any) (any, error) {
 	return func(given ...any) (any, error) {
-		args, err := f.arguments(given)
+		args, err := f.arguments(inSprigOrder(f.name, given))
 		if err != nil {
 			return nil, err
 		}

@@ -32,6 +32,7 @@ var checks = []func(*checker){
 	(*checker).nodeRestriction, (*checker).mirrorDisks, (*checker).checkDataDiskNames, (*checker).checkFlags, (*checker).dependencies, (*checker).disabledIPv6,
 	(*checker).checkProxiedEndpoint, (*checker).checkLabelFlag, (*checker).checkNodeAddress,
 	(*checker).checkAnonymousAccess, (*checker).checkAnonymousConditions, (*checker).checkIgnoredAuthentication, (*checker).checkAuditPolicy, (*checker).checkRunningDocuments,
+	(*checker).checkStricterTalos, (*checker).checkIPVSModule, (*checker).checkContainerdTables,
 }
 
 type checker struct {

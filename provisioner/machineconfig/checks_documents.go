@@ -21,7 +21,8 @@ var (
 	aggregatorCA      = section{"cluster.aggregatorCA", "KubeAggregatorCAConfig"}
 	serviceAccountKey = section{"cluster.serviceAccount", "KubeServiceAccountConfig"}
 	clusterNetwork    = section{"cluster.network", "KubeNetworkConfig"}
-	etcdCA            = section{key: "cluster.etcd.ca"}
+	etcdCA            = section{"cluster.etcd.ca", "EtcdCAConfig"}
+	etcdMember        = section{kind: "EtcdMemberConfig"}
 	bootstrapToken    = section{key: "cluster.token"}
 )
 
@@ -83,6 +84,7 @@ var dependencies = []dependency{
 	{of: kubernetesCA, needs: aggregatorCA, applies: (*checker).ControlPlane, result: "the API server would not start"},
 	{of: kubernetesCA, needs: serviceAccountKey, applies: (*checker).ControlPlane, result: "the API server would not start"},
 	{of: kubernetesCA, needs: etcdCA, applies: (*checker).ControlPlane, result: "etcd would not start"},
+	{of: section{kind: etcdCA.kind}, needs: etcdMember, result: "etcd would not start", remedy: documentHead + "EtcdMemberConfig\n"}, // etcd/config.go
 }
 
 // sections has the facts for the dependencies.
@@ -169,7 +171,7 @@ func (k *checker) dependencies() {
 	}
 }
 
-// mayHaveMovedSections reports whether a document of a newer Talos may replace a section, as EtcdCAConfig does in 1.15.
+// mayHaveMovedSections reports whether a document of a newer Talos may replace a section, as EtcdCAConfig did in 1.15.
 func (k *checker) mayHaveMovedSections() bool {
 	return k.atLeast(newestKnown+1) && slices.ContainsFunc(k.Kinds(), func(kind string) bool { return !isKnown(kind) })
 }

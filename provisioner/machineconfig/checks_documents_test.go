@@ -119,10 +119,10 @@ func TestADocumentOfANewerTalosMayReplaceASection(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		return strings.Contains(config.Check(inventory.Node{TalosVersion: "v1.15.0"}).String(), "cluster.etcd.ca")
+		return strings.Contains(config.Check(inventory.Node{TalosVersion: "v1.16.0"}).String(), "cluster.etcd.ca")
 	}
 
-	if !lacksEtcdCA(withoutEtcd) || lacksEtcdCA(withoutEtcd+doc("EtcdCAConfig", "ca: a")) {
+	if !lacksEtcdCA(withoutEtcd) || lacksEtcdCA(withoutEtcd+doc("EtcdPKIConfig", "ca: a")) {
 		t.Error("only the config without an unknown document lacks the CA of etcd")
 	}
 }

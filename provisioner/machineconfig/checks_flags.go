@@ -32,6 +32,7 @@ var placesOfExtraArgs = []extraArgs{
 	{place: at(mainKind, "cluster.scheduler.extraArgs"), component: talos.Scheduler, disabledBy: "machine.controlPlane.scheduler.disabled"},
 	{place: at("KubeSchedulerConfig", "extraArgs"), component: talos.Scheduler},
 	{place: at(mainKind, "cluster.etcd.extraArgs"), component: versions.Etcd},
+	{place: at("EtcdMemberConfig", "extraArgs"), component: versions.Etcd},
 }
 
 // extraArgsIn returns the flags that a document has.

@@ -126,6 +126,7 @@ type addressFilter struct {
 
 // addressFilters has the newer key of each service first.
 var addressFilters = []addressFilter{
+	{place: at("EtcdMemberConfig", "advertisedSubnets"), service: etcdService, controlPlane: true},
 	{place: at(mainKind, "cluster.etcd.advertisedSubnets"), service: etcdService, controlPlane: true},
 	{place: at(mainKind, "cluster.etcd.subnet"), service: etcdService, controlPlane: true},
 	{place: at("KubeNodeConfig", "nodeIP.validSubnets"), service: kubeletService},

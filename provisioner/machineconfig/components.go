@@ -19,7 +19,7 @@ var componentImages = [][]place{
 	{at(mainKind, "cluster.proxy.image"), at("KubeProxyConfig", "image")},
 }
 
-var etcdImage = at(mainKind, "cluster.etcd.image")
+var etcdImages = []place{at(mainKind, "cluster.etcd.image"), at("EtcdMemberConfig", "image")}
 
 // componentImage is the image of a component, with its place. The name is empty if Talos chooses it.
 type componentImage struct {
@@ -31,7 +31,8 @@ type componentImage struct {
 
 func (t tree) componentImages() map[talos.Component]componentImage {
 	main := t.root(documentID{kind: mainKind})
-	images := map[talos.Component]componentImage{versions.Etcd: {place: etcdImage, component: versions.Etcd, name: scalar(main, etcdImage.path...)}}
+	etcd, etcdPlace := t.image(etcdImages)
+	images := map[talos.Component]componentImage{versions.Etcd: {place: etcdPlace, component: versions.Etcd, name: etcd}}
 	for i, component := range versions.Kubernetes {
 		name, p := t.image(componentImages[i])
 		enabled := scalar(t.root(documentID{kind: componentImages[i][1].kind}), "enabled")

@@ -64,7 +64,7 @@ func (j *judge) tellKeys(p part, documents []document, clash map[string][]string
 	var kinds []string
 	keys := patches.Keys(root, func(c patches.Conflict) bool {
 		// A worker has no such document, but the control planes that read the same patch have.
-		foreseen := c.ControlPlane && !j.ControlPlane() && j.hasKind(documentsMark) && c.Kind != "KubeTalosAPIAccessConfig"
+		foreseen := c.ControlPlane && !j.ControlPlane() && j.generates(c.Kind) && c.Kind != "KubeTalosAPIAccessConfig"
 		applies := clash[c.Kind] != nil && !j.baseHas(c) || foreseen
 		if applies && clash[c.Kind] != nil {
 			kinds = append(kinds, c.Kind)
@@ -82,6 +82,13 @@ func (j *judge) tellKeys(p part, documents []document, clash map[string][]string
 	what := fmt.Sprintf("%s cannot be set together with the documents that replace %s", strings.Join(keys, ", "), itOrThem(keys))
 	j.refuse(o, what, j.offerMigration("if you have raised versionContract, undo that and run", patches.ToDocuments(root, keys, j.shows(p))))
 	return true
+}
+
+// generates reports whether the config is of a contract that has a kind of document in place of its keys.
+func (j *judge) generates(kind string) bool {
+	contract, _ := parseVersion(j.node.VersionContract + ".0")
+
+	return j.hasKind(documentsMark) && kindSince[kind] <= max(contract[1], kindSince[documentsMark])
 }
 
 // baseHas reports whether the config has the key of a conflict before any patch. Then the document is at fault.

@@ -168,10 +168,36 @@ func TestTheReplacementOfAConflictIsAcceptedAndHasTheSameEffect(t *testing.T) {
 	}
 }
 
+const etcdSection = "cluster: {etcd: {advertisedSubnets: [10.20.0.0/24], extraArgs: {election-timeout: '5000'}}}"
+
+func TestTheSectionOfEtcdAndItsDocumentReplaceEachOtherAcrossContract115(t *testing.T) {
+	t.Parallel()
+
+	valueIn := func(s site) string {
+		member := s.loaded(t)[0].EtcdMemberConfig()
+
+		return fmt.Sprint(member.AdvertisedSubnets(), member.ExtraArgs())
+	}
+
+	const kubernetes = "kubernetesVersion: v1.36.3\n"
+
+	patch := patches.File{Path: "controlplane/p.yaml", Text: etcdSection}
+	want := valueIn(initialized(t, "v1.15.0", "v1.14", kubernetes, patch))
+
+	for _, contract := range []string{"v1.15", "v1.14"} {
+		s := initialized(t, "v1.15.0", contract, kubernetes, patch)
+		patch.Text = s.follow(t, patch.Path)
+
+		if got := valueIn(s); got != want {
+			t.Errorf("with the contract %s, the replacement gives %s, want %s:\n%s", contract, got, want, patch.Text)
+		}
+	}
+}
+
 func TestEveryReplacementIsTried(t *testing.T) {
 	t.Parallel()
 	tried := map[string]bool{}
-	for _, cases := range []map[string]conflictCase{nodeConflictCases(), clusterConflictCases()} {
+	for _, cases := range []map[string]conflictCase{nodeConflictCases(), clusterConflictCases(), {"etcd": {legacy: etcdSection}}} {
 		for _, tc := range cases {
 			var root yaml.Node
 			if err := yaml.Unmarshal([]byte(tc.legacy), &root); err != nil {

@@ -128,7 +128,7 @@ func replaces(value, old *yaml.Node) bool {
 // replacedWhole are the mappings that a patch replaces, and those whose parts make no sense alone.
 var replacedWhole = append(mainKeys("cluster.apiServer.auditPolicy", "machine.install.diskSelector", "machine.systemDiskEncryption",
 	"machine.ca", "cluster.ca", "cluster.aggregatorCA", "cluster.etcd.ca", "cluster.network.cni"),
-	at("KubeAuditPolicyConfig", "configuration"), at("KubeAuthenticationConfig", "configuration"))
+	at("EtcdCAConfig", "issuingCA"), at("KubeAuditPolicyConfig", "configuration"), at("KubeAuthenticationConfig", "configuration"))
 
 // withoutVersions gives the images of a running config the names that the inventory generates. An image
 // of another registry keeps its name, with a template for its version.

@@ -128,6 +128,7 @@ func (c Config) AsksFor(values []string) []string {
 	}
 	for _, d := range form {
 		add(effectivePrefix+scalarKey(documentID{kind: d.Kind, name: d.Name}), d.Root)
+		add(effectivePrefix+scalarKey(documentID{kind: mainKind}), asStoredBefore115(d))
 	}
 	for _, d := range documents {
 		add(scalarKey(d.id()), d.root)
@@ -139,4 +140,16 @@ func (c Config) AsksFor(values []string) []string {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(values), isDropped)
+}
+
+// asStoredBefore115 returns a setting at the place that it has in the stops of releases without the documents of Talos 1.15, or nil.
+func asStoredBefore115(d effective.Document) *yaml.Node {
+	switch d.Kind {
+	case "EtcdMemberConfig":
+		return mappingOf("cluster", mappingOf("etcd", d.Root))
+	case "SeccompProfileConfig":
+		return mappingOf("machine", mappingOf("seccompProfiles", listOf(mappingOf("name", textNode(d.Name)), mappingOf("value", find(d.Root, "profile")))))
+	}
+
+	return nil
 }

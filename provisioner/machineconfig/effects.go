@@ -223,4 +223,4 @@ var orderedKinds = effective.OrderedKinds()
 // (k8s/render_config_static_pods.go and control_plane_static_pod.go).
 const apiServerKeys = "KubeClusterConfig KubeNetworkConfig.serviceSubnets KubeNetworkConfig.dnsDomain KubeAPIServerConfig cluster.apiServer KubeAdmissionControlConfig " +
 	"KubeAuditPolicyConfig KubeAuthenticationConfig KubeAuthorizerConfig KubeEtcdEncryptionConfig KubeServiceAccountConfig KubeSchedulerConfig.config " +
-	"KubeAPIServerCAConfig KubeAggregatorCAConfig cluster.token"
+	"KubeAPIServerCAConfig KubeAggregatorCAConfig cluster.token KubeAuthenticationWebhookConfig"

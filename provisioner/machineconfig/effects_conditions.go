@@ -40,6 +40,7 @@ var (
 	onWorker = &condition{"on a worker", func(c comparison, _ difference) bool { return !c.after.ControlPlane() }}
 
 	documentRemoved = &condition{"the document is removed", func(_ comparison, d difference) bool { return len(d.path) == 0 && d.after == nil }}
+	documentExists  = &condition{"it changes or is removed", func(_ comparison, d difference) bool { return len(d.path) > 0 || d.after == nil }}
 	volumeExists    = &condition{"the volume exists", comparison.hasVolume}
 	onWholeDisk     = &condition{"`volumeType` is `disk`", func(c comparison, d difference) bool {
 		return d.volumeExists() && scalar(c.before.root(d.id()), "volumeType") == "disk"

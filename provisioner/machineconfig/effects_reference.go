@@ -67,7 +67,7 @@ func writeRules(page *strings.Builder, belongs func(rule) bool) {
 			if !path.IsAbs(file) {
 				file = path.Join("/", sourceFolder, file)
 			}
-			links = append(links, fmt.Sprintf("[%s](https://github.com/siderolabs/talos/blob/v1.14.1%s)", path.Base(file), file))
+			links = append(links, fmt.Sprintf("[%s](https://github.com/siderolabs/talos/blob/v1.15.0%s)", path.Base(file), file))
 		}
 		if r.restarts != "" {
 			r.note = "On a change, " + r.restarts + "."

@@ -106,7 +106,7 @@ func kubeSpanMTU(s side) string { return scalar(s.first("KubeSpanConfig.mtu")) }
 // etcdQuota returns the size limit of etcd's database. For etcd, zero is the default and a negative number is no limit.
 func etcdQuota(s side) int64 {
 	const standard = 2 << 30
-	values := append([]string{""}, texts(s.first("cluster.etcd.extraArgs.quota-backend-bytes"))...)
+	values := append([]string{""}, texts(s.first("EtcdMemberConfig.extraArgs.quota-backend-bytes"))...)
 	quota, _ := strconv.ParseInt(values[len(values)-1], 0, 64) // etcd does not start with anything else
 	if quota < 0 {
 		return math.MaxInt64

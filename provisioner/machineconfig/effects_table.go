@@ -2,7 +2,7 @@ package machineconfig
 
 import "slices"
 
-// sourceFolder is where Talos v1.14.1 has its controllers.
+// sourceFolder is where Talos v1.15.0 has its controllers.
 const sourceFolder = "internal/app/machined/pkg/controllers/"
 
 const bootTasks = "../runtime/v1alpha1/v1alpha1_sequencer_tasks.go"
@@ -13,7 +13,7 @@ var effectTable = slices.Concat(machineRules, networkRules, kubernetesRules, vol
 
 var machineRules = []rule{
 	{keys: "debug", effect: EffectNow, observer: NotVerified, quick: true, source: "../runtime/v1alpha2/v1alpha2_controller.go", note: "Services see it when they restart."},
-	{keys: "machine.ca machine.acceptedCAs machine.certSANs", effect: EffectNow, observer: NotVerified, source: "secrets/root.go"},
+	{keys: "machine.ca machine.acceptedCAs machine.certSANs machine.features.trustdCheckExtKeyUsage", effect: EffectNow, observer: NotVerified, source: "secrets/root.go"},
 	{keys: "SysctlConfig", effect: EffectNow, observer: ObserveKernelParams, quick: true, source: "runtime/kernel_param_config.go"},
 	{keys: "SysfsConfig", when: noDevice, effect: EffectNow, observer: ObserveKernelParams, quick: true, source: "runtime/kernel_param_config.go"},
 	{
@@ -30,18 +30,29 @@ var machineRules = []rule{
 	},
 	{keys: "EtcFileConfig UdevRulesConfig", effect: EffectNow, observer: NotVerified, source: "files/etc_file_config.go files/udev.go"},
 	{keys: "ExtensionServiceConfig", effect: EffectNow, observer: ObserveServices, source: "runtime/extension_service.go", note: "The service restarts."},
-	{keys: "ContainerConfig", effect: EffectNow, observer: NotVerified, source: "containers/config.go"},
+	{keys: "ContainerConfig InlineDataVolumeConfig", effect: EffectNow, observer: NotVerified, source: "containers/config.go files/inline_data_volume.go"},
+	{
+		keys: "VirtualMachineConfig VirtualMachineProfileConfig ContentLibraryConfig StoragePoolConfig", effect: EffectNow, observer: NotVerified,
+		source: "hypervisor/virtual_machine_spec.go hypervisor/content_library.go storage/storage_pool_spec.go",
+		note:   "A running virtual machine keeps its profile until it is stopped.",
+	},
+	{keys: "CPUScalingConfig DiskSMARTConfig", effect: EffectNow, observer: NotVerified, quick: true, source: "hardware/cpu_scaling_config.go block/smart_status.go"},
+	{keys: "CPUPartitionConfig", effect: EffectReboot, observer: ObserveBoot, source: "runtime/cpu_partition_config.go"},
+	{
+		keys: "WorkloadResourceConfig", effect: EffectNow, observer: ObserveKubelet,
+		source: "runtime/workload_resource_config.go k8s/kubelet_config.go", note: "The kubelet restarts, and a lower limit can kill workloads.",
+	},
 	{keys: "PCIDriverRebindConfig", effect: EffectNow, observer: NotVerified, source: "hardware/pci_driver_rebind_config.go"},
 	{keys: "ImageVerificationConfig", effect: EffectNow, observer: ObservePull, quick: true, source: "security/image_verification_config.go"},
 	{keys: "SideroLinkConfig", effect: EffectNow, observer: NotVerified, source: "siderolink/config.go"},
 	{keys: "RegistryMirrorConfig RegistryTLSConfig", effect: EffectNow, observer: ObservePull, quick: true, source: "cri/registries_config.go"},
 	{keys: "ImageCacheConfig", effect: EffectNow, observer: ObservePull, source: "cri/image_cache_config.go"},
 	{
-		keys: "machine.seccompProfiles",
-		when: notOnlyAdded, effect: EffectPods, observer: NotVerified, quick: true,
+		keys: "SeccompProfileConfig",
+		when: documentExists, effect: EffectPods, observer: NotVerified, quick: true,
 		source: "cri/seccomp_profile.go", note: "A running container keeps its filter.",
 	},
-	{keys: "machine.seccompProfiles", effect: EffectNow, observer: NotVerified, quick: true, source: "cri/seccomp_profile.go"},
+	{keys: "SeccompProfileConfig", effect: EffectNow, observer: NotVerified, quick: true, source: "cri/seccomp_profile.go"},
 	{keys: "CRICustomizationConfig", effect: EffectNow, observer: ObserveServices, source: "cri/service.go", restarts: "the container runtime restarts"},
 	{
 		keys:   "CRIBaseRuntimeSpecConfig",
@@ -72,6 +83,7 @@ var machineRules = []rule{
 		keys: "SecurityProfileConfig", effect: EffectReboot, observer: ObserveBoot, source: "../sandboxd/enabled.go " + bootTasks,
 		note: "Only a boot starts `sandboxd`, and a restart of the container runtime would wait for it.",
 	},
+	{keys: "SecurityProfileConfig.ignoreCtrlAltDelete", effect: EffectNow, observer: NotVerified, quick: true, source: "../runtime/v1alpha1/v1alpha1_controller.go"},
 	{keys: "machine.type machine.token", effect: EffectReboot, observer: ObserveBoot, source: "secrets/root.go", note: "Services read them when they start."},
 	{
 		keys: "version persist machine.features.rbac machine.features.apidCheckExtKeyUsage", effect: EffectNow, observer: NotVerified, quick: true,
@@ -104,13 +116,14 @@ const keptNote = "The kernel keeps the old value until then."
 
 var networkRules = []rule{
 	{
-		keys:   "machine.network.interfaces LinkConfig BondConfig BridgeConfig VLANConfig VRFConfig VethConfig DummyLinkConfig WireguardConfig",
+		keys:   "machine.network.interfaces LinkConfig BondConfig BridgeConfig VLANConfig VRFConfig VethConfig DummyLinkConfig WireguardConfig MacVLANConfig VXLANConfig",
 		effect: EffectNow, observer: ObserveAddresses, traffic: true,
 		source: "network/link_config.go network/address_config.go network/route_config.go",
 		note:   "Talos would keep an MTU that is removed, so the rollout first sets it to 1500.",
 	},
 	{
-		keys: "VLANConfig.mtu BridgeConfig.mtu VRFConfig.mtu VethConfig.mtu DummyLinkConfig.mtu WireguardConfig.mtu", when: inheritedMTURemoved,
+		keys:   "VLANConfig.mtu BridgeConfig.mtu VRFConfig.mtu VethConfig.mtu DummyLinkConfig.mtu WireguardConfig.mtu MacVLANConfig.mtu VXLANConfig.mtu",
+		when:   inheritedMTURemoved,
 		effect: EffectReboot, observer: ObserveBoot, traffic: true, source: "network/link_spec.go", note: keptNote,
 	},
 	{
@@ -130,7 +143,11 @@ var networkRules = []rule{
 		keys: "BlackholeRouteConfig RoutingRuleConfig BGPInstanceConfig", effect: EffectNow, observer: NotVerified, traffic: true,
 		source: "network/route_config.go network/routing_rule_config.go network/bgp_instance_config.go",
 	},
-	{keys: "NetworkDefaultActionConfig NetworkRuleConfig", effect: EffectNow, observer: NotVerified, traffic: true, source: "network/nftables_chain_config.go"},
+	{
+		keys: "NetworkDefaultActionConfig NetworkRuleConfig NetworkLinkIngressConfig", effect: EffectNow, observer: NotVerified, traffic: true,
+		source: "network/nftables_chain_config.go",
+	},
+	{keys: "StaticEndpointsConfig", effect: EffectNow, observer: NotVerified, quick: true, source: "k8s/static_endpoint.go"},
 	{keys: "HostnameConfig", effect: EffectNow, observer: ObserveAddresses, source: "network/hostname_config.go"},
 	{
 		keys: "ResolverConfig.nameservers ResolverConfig.searchDomains.domains ResolverConfig.hostDNS.forwardKubeDNSToHost",
@@ -216,7 +233,7 @@ var kubernetesRules = []rule{
 	},
 	{
 		keys: "KubeAPIServerConfig KubeControllerManagerConfig KubeSchedulerConfig KubeAdmissionControlConfig KubeAuditPolicyConfig KubeAuthenticationConfig " +
-			"KubeAuthorizerConfig cluster.apiServer.extraVolumes cluster.controllerManager.extraVolumes cluster.scheduler.extraVolumes",
+			"KubeAuthorizerConfig KubeAuthenticationWebhookConfig cluster.apiServer.extraVolumes cluster.controllerManager.extraVolumes cluster.scheduler.extraVolumes",
 		effect: EffectNow, observer: ObserveStaticPods, source: "k8s/control_plane.go", note: "The static pod restarts.",
 	},
 	{
@@ -238,8 +255,9 @@ var kubernetesRules = []rule{
 		source: "kubeaccess/config.go",
 	},
 	{
-		keys: "cluster.etcd", effect: EffectReboot, observer: ObserveBoot,
-		source: "etcd/config.go ../system/services/etcd.go", note: "Talos does not restart etcd.",
+		keys: "EtcdMemberConfig EtcdCAConfig", effect: EffectReboot, observer: ObserveBoot,
+		source: "etcd/config.go etcd/service.go",
+		note:   "Talos 1.14 and older do not restart etcd. Talos 1.15 would restart it at once, whatever the quorum, so the change is staged there too.",
 	},
 
 	{
@@ -251,6 +269,7 @@ var kubernetesRules = []rule{
 		keys: "KubeFlannelCNIConfig KubeProxyConfig KubeCoreDNSConfig", effect: EffectManifests, observer: ObserveManifests, quick: true,
 		source: renderedManifests, note: manifestsNote,
 	},
+	{keys: "KubePrismConfig.readinessCheck", effect: EffectNow, observer: ObserveKubelet, source: "k8s/kubeprism_config.go"},
 	{
 		keys: "KubePrismConfig", when: onControlPlane(anyChange),
 		effect: EffectManifests, observer: ObserveManifests, source: "k8s/kubeprism_config.go k8s/control_plane.go",
@@ -314,7 +333,7 @@ var volumeRules = []rule{
 		source: encryptVolume, note: "Talos syncs the keys when it opens the volume.",
 	},
 	{
-		keys: "VolumeConfig.mount UserVolumeConfig.filesystem.projectQuotaSupport ExistingVolumeConfig.discovery ExternalVolumeConfig.filesystemType ExternalVolumeConfig.mount.virtiofs",
+		keys: "VolumeConfig.mount UserVolumeConfig.filesystem.projectQuotaSupport ExistingVolumeConfig.discovery ExternalVolumeConfig.filesystemType ExternalVolumeConfig.mount.virtiofs ExternalVolumeConfig.mount.nfs",
 		when: volumeExists, effect: EffectReboot, observer: ObserveBoot, source: locateVolume, note: "Talos reads it when it locates the volume.",
 	},
 

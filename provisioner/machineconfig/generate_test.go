@@ -73,7 +73,7 @@ func TestGeneratedConfigsSuitTheirVersionOfTalos(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%s: %v", n.Name, err)
 				}
-				if _, err := provider.ValidateAsClient(metal{}); err != nil {
+				if _, err := provider.ValidateAsClient(metal{}, validation.WithLocal()); err != nil { // the library is of another version
 					t.Errorf("%s: Talos refuses it: %v", n.Name, err)
 				}
 				contains(t, string(c.Data()), n.IP+"/24", "10.20.0.1", "1.1.1.1", "https://10.20.0.10:6443", "k8s-prod")
@@ -127,8 +127,8 @@ func TestClustersThatCannotBeAreRefused(t *testing.T) {
 		"no scheme":        {func(c *machineconfig.Cluster) { c.Endpoint = "10.0.0.1:6443" }, "like https://10.20.0.10:6443"},
 		"password":         {func(c *machineconfig.Cluster) { c.Endpoint = "https://u:hunter2@10.0.0.1" }, "like https://10.20.0.10:6443"},
 		"loopback":         {func(c *machineconfig.Cluster) { c.Endpoint = "https://127.0.0.1:6443" }, "loopback"},
-		"talos":            {func(c *machineconfig.Cluster) { c.TalosVersion = "v1.8.0" }, "from v1.9 to v1.15"},
-		"no talos":         {func(c *machineconfig.Cluster) { c.TalosVersion = "" }, "from v1.9 to v1.15"},
+		"talos":            {func(c *machineconfig.Cluster) { c.TalosVersion = "v1.8.0" }, "from v1.9 to v1.16"},
+		"no talos":         {func(c *machineconfig.Cluster) { c.TalosVersion = "" }, "from v1.9 to v1.16"},
 		"kubernetes":       {func(c *machineconfig.Cluster) { c.KubernetesVersion = "1.37.0" }, "Kubernetes 1.31 to 1.36"},
 		"kubernetes word":  {func(c *machineconfig.Cluster) { c.KubernetesVersion = "latest" }, "like 1.36.3"},
 		"disk":             {func(c *machineconfig.Cluster) { c.InstallDisk = "sda" }, "like /dev/sda"},

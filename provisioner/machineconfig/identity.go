@@ -18,7 +18,7 @@ func (c Config) Identity() rotation.Identity {
 	for _, name := range []string{rotation.TalosCA, rotation.KubernetesCA, rotation.AggregatorCA} {
 		id.CAs[name] = rotation.ID(name, rotation.Value{Crt: s.textAt(trustPlaces[name].issuer)})
 	}
-	id.CAs[rotation.EtcdCA] = rotation.ID(rotation.EtcdCA, rotation.Value{Crt: s.textAt("cluster.etcd.ca.crt")})
+	id.CAs[rotation.EtcdCA] = rotation.ID(rotation.EtcdCA, rotation.Value{Crt: s.textAt("EtcdCAConfig.issuingCA.cert")})
 	id.Discovers = len(items(s.first("DiscoveryServiceConfig.endpoint"))) > 0
 	return id
 }

@@ -1,6 +1,7 @@
 package machineconfig
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/inventory"
@@ -18,7 +19,7 @@ type remark struct {
 const oneHostname = "set the hostname only once: remove it from machine.network, or remove the HostnameConfig"
 
 // remarks come from a comparison of v1alpha1_validation.go, and of the validation of the other
-// documents, between the Talos branches release-1.9 and release-1.14.
+// documents, between the Talos branches release-1.9 and release-1.15.
 var remarks = []remark{
 	{text: "static hostname is already set", path: "machine.network.hostname", hint: oneHostname},
 	{text: "stable hostname is already set", path: "machine.features.stableHostname", hint: "remove machine.features.stableHostname, or the HostnameConfig"},
@@ -39,6 +40,21 @@ var remarks = []remark{
 	{text: ".machine.baseRuntimeSpecOverrides is deprecated", since: 14, path: "machine.baseRuntimeSpecOverrides"},
 	{text: "when cluster discovery (DiscoveryServiceConfig) is enabled", since: 14, path: "cluster.discovery"},
 	{text: "etcd encryption config is required", since: 14},
+	{text: ".machine.seccompProfiles is deprecated", since: 15, path: "machine.seccompProfiles"},
+	{text: "invalid time server (.machine.time.servers)", since: 15, path: "machine.time.servers"},
+	{text: "extension mount path is required"},
+	{text: "extension mount path", since: 15, hint: "give each file of the extension an absolute, clean path that does not lie below another one"},
+	{text: "authorizer name is invalid", since: 15},
+	{text: "authorizer kubeconfig is required", since: 15},
+	{text: "connectionInfo type KubeConfigFile is not supported", since: 15},
+	{text: "use KubeAuthenticationWebhookConfig", since: 15},
+	{text: "holdTime must be whole seconds", since: 15},
+	{text: "PTP device", since: 15},
+	{text: "dependsOn.containers lists", since: 15},
+	{text: "has host bits set", since: 15},
+	{text: ", it will be ignored", since: 15},
+	{text: "it will not be written to /etc/hosts", since: 15},
+	{text: "primaryReselect has no effect", since: 15},
 }
 
 func remarkOn(message string) remark {
@@ -48,4 +64,11 @@ func remarkOn(message string) remark {
 		}
 	}
 	return remark{}
+}
+
+// RefusesWith reports whether a version of Talos has an error of the library's validation too. An older one may be more lenient.
+func RefusesWith(talosVersion string, err error) bool {
+	runs, known := parseVersion(talosVersion)
+
+	return slices.ContainsFunc(eachOf(err), func(one error) bool { return !known || remarkOn(one.Error()).since <= runs[1] })
 }

@@ -91,7 +91,7 @@ func TestWhatCannotBeRenderedIsToldByFileAndLine(t *testing.T) {
 		"unknown key": {map[string]string{"nodes/k8s/n1.yaml": node + "\nconfigPatches: [../../p.yaml]\n", "c.yaml": small, "p.yaml": "machine:\n  tokken: hunter2\n  network: {hosst: hunter2}\n"},
 			[]string{"p.yaml:2", "unknown keys: machine.network.hosst, machine.tokken", "talosctl machineconfig patch"}},
 		"wrong type":     {map[string]string{"nodes/k8s/n1.yaml": node + "\nconfigPatches: [../../p.yaml]\n", "c.yaml": small, "p.yaml": "machine: {sysctls: hunter2}\n"}, []string{"p.yaml:1", "wrong type"}},
-		"unknown kind":   {map[string]string{"nodes/k8s/n1.yaml": node + "\nconfigPatches: [../../p.yaml]\n", "c.yaml": small, "p.yaml": "apiVersion: v1alpha1\nkind: FutureConfig\n"}, []string{"p.yaml:2", "up to Talos 1.14", "machineConfig"}},
+		"unknown kind":   {map[string]string{"nodes/k8s/n1.yaml": node + "\nconfigPatches: [../../p.yaml]\n", "c.yaml": small, "p.yaml": "apiVersion: v1alpha1\nkind: FutureConfig\n"}, []string{"p.yaml:2", "up to Talos 1.15", "machineConfig"}},
 		"in the config":  {map[string]string{"nodes/k8s/n1.yaml": node + "\nconfigPatches: [../../p.yaml]\n", "c.yaml": "machine: {type: worker, tokken: hunter2}\n", "p.yaml": "machine: {token: x}\n"}, []string{"p.yaml cannot be applied", "unknown keys: machine.tokken"}},
 		"template patch": {map[string]string{"nodes/k8s/n1.yaml": node + "\nconfigPatches: [../../p.tmpl]\n", "c.yaml": small, "p.tmpl": "machine:\n  network:\n    hostname: {{ .vlan }}\n"}, []string{"p.tmpl:3: k8s/n1 has no value for vlan"}},
 	} {

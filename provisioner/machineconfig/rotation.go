@@ -63,8 +63,7 @@ func encryptionProvider(kind, name, key string) *yaml.Node {
 }
 
 // withAESCBCKey gives a generated control plane the key of a bundle from before Talos 1.3, with the provider and the name under
-// which the cluster has stored its Secrets. Talos' generator leaves that key out of v1alpha1, and calls it a secretbox key in the
-// document (config/generate/init.go and kubernetes.go of machinery 1.14.1).
+// which the cluster has stored its Secrets. Talos' generator leaves that key out of v1alpha1 (config/generate/init.go).
 func (c Config) withAESCBCKey(key string) (Config, error) {
 	if key == "" || !c.ControlPlane() {
 		return c, nil

@@ -63,7 +63,7 @@ func TestARefusalRepeatsNoValueOfTheConfig(t *testing.T) {
 		"a URL":            {"https://10.20.0.10:6443", "https://u:hunter2@10.20.0.10 :x", ""},
 		"an address":       {"type: worker", "type: worker, network: {interfaces: [{interface: eth0, addresses: [hunter2/24]}]}", "invalid CIDR address: …"},
 		"no address":       {"type: worker", "type: worker, network: {interfaces: [{interface: eth0, addresses: ['hunter2\"x']}]}", "failed to parse IP address …"},
-		"a key of a VPN":   {"type: worker", "type: worker, network: {interfaces: [{interface: wg0, wireguard: {privateKey: aHVudGVyMg==}}]}", "private key is invalid: wrong key …"},
+		"a key of a VPN":   {"type: worker", "type: worker, network: {interfaces: [{interface: wg0, wireguard: {privateKey: aHVudGVyMg==}}]}", "private key is invalid: wrong key length"},
 		"a wrong type":     {"type: worker", "type: worker, sysctls: hunter2", "c.yaml:1: the value has the wrong type"},
 		"an unknown key":   {"type: worker", "type: worker, tokken: {a: hunter2}", "unknown keys: machine.tokken.a"},
 		"what is no text":  {"type: worker", "type: worker, ca: hunter2", ""},

@@ -84,6 +84,7 @@ func fillWithin(b *budget, name string, text []byte, n inventory.Node, d nodeDat
 		}
 		return b.limited(library()["has"])(append([]any{item}, list...)...)
 	}
+	b.addSproutCalls(functions, name)
 	var patchErr error
 	functions["nodePatch"] = func(version string) (patch string, _ error) {
 		patch, patchErr = generatePatch(n, base, version)

@@ -17,7 +17,7 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// functionGroups are all functions that templates get from sprig or ownFunctions. Each depends only on its arguments and
+// functionGroups are all functions that templates get from sprig, sprout or ownFunctions. Each depends only on its arguments and
 // changes none: a path must be the same when it is checked and when it is read, and a config the same on every host.
 var functionGroups = []struct{ title, names string }{
 	{"defaults", "default coalesce empty required fail all any ternary"},
@@ -31,6 +31,7 @@ var functionGroups = []struct{ title, names string }{
 	{"encodings", "b32dec b32enc b64dec b64enc fromJson toJson toPrettyJson toRawJson toYaml"},
 	{"hashes", "adler32sum sha1sum sha256sum"},
 	{"paths, URLs and versions", "base clean dir ext isAbs urlJoin urlParse semverCompare"},
+	{"names in sprout", strings.Join(listSproutNames(), " ")},
 }
 
 // ownFunctions are missing in the library, depend on the order of a map there, or return an error as their text.
@@ -68,6 +69,7 @@ type function struct {
 var library = sync.OnceValue(func() map[string]function {
 	theirs, all := sprig.GenericFuncMap(), map[string]function{}
 	maps.Copy(theirs, ownFunctions())
+	maps.Copy(theirs, sproutFunctions())
 	for _, group := range functionGroups {
 		for name := range strings.FieldsSeq(group.names) {
 			all[name] = function{name, reflect.ValueOf(theirs[name])}

@@ -68,6 +68,7 @@ func allowMissing(pipe *syntax.PipeNode) (err error) {
 			inner, _ := arg.(*syntax.PipeNode)
 			err = errors.Join(err, allowMissing(inner))
 		}
+		markSproutCall(pipe, i)
 		if name, is := command.Args[0].(*syntax.IdentifierNode); !is || !slices.Contains(takeMissing, name.Ident) {
 			continue
 		}

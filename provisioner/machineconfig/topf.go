@@ -9,7 +9,7 @@ import (
 	"github.com/talos-provision/provision/inventory"
 )
 
-// The templates and folders of topf work as they are (postfinance/topf, docs/configuration-model.md).
+// The templates and folders of topf work as they are (postfinance/topf, docs/templates.md and docs/secrets.md).
 
 // topfControlPlane is its name for the role controlplane.
 const topfControlPlane = "control-plane"
@@ -27,6 +27,9 @@ func addTopfValues(values map[string]any, n inventory.Node, d nodeData) {
 }
 
 var topfValue = regexp.MustCompile(`\{\{[^}]*[-{\s($]\.(Node|[Dd]ata|ClusterName|ClusterEndpoint|KubernetesVersion|TalosVersion|SchematicID)\b`)
+
+// topfSecretMark is the comment beside a secret field. It makes all values of its patch secret.
+var topfSecretMark = regexp.MustCompile(`#\s*topf:redact\b`)
 
 // isTemplate reports whether the text at a location is filled in. A .tpl file that the inventory names by itself used to be
 // read as it is, and may carry the template of another program. So it must use a value of topf.

@@ -24,8 +24,8 @@ var trustPlaces = map[string]struct{ issuer, key, accepted string }{
 
 // fixedSecrets are those that no rotation can change.
 var fixedSecrets = []struct{ key, title string }{
-	{"cluster.etcd.ca.crt", "etcd CA"},
-	{"cluster.etcd.ca.key", "etcd CA"},
+	{"EtcdCAConfig.issuingCA.cert", "etcd CA"},
+	{"EtcdCAConfig.issuingCA.key", "etcd CA"},
 	{"DiscoveryIdentityConfig.clusterID", "cluster ID"},
 	{"DiscoveryIdentityConfig.clusterSecret", "cluster secret"},
 }

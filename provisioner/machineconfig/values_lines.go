@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/pmezard/go-difflib/difflib"
+	"github.com/aymanbagabas/go-udiff/lcs"
 	"gopkg.in/yaml.v3"
 )
 
@@ -126,14 +126,14 @@ func unified(before, after []yamlLine) []string {
 			}
 		}
 	}
-	for _, op := range difflib.NewMatcher(actual(before), actual(after)).GetOpCodes() {
-		if op.Tag == 'e' {
-			add(" ", after[op.J1:op.J2])
-			continue
-		}
-		add("-", before[op.I1:op.I2])
-		add("+", after[op.J1:op.J2])
+	next := 0
+	for _, d := range lcs.DiffLines(actual(before), actual(after)) {
+		add(" ", after[next:d.ReplStart])
+		add("-", before[d.Start:d.End])
+		add("+", after[d.ReplStart:d.ReplEnd])
+		next = d.ReplEnd
 	}
+	add(" ", after[next:])
 	return withoutDistant(all)
 }
 

@@ -130,7 +130,8 @@ var tunables = slices.Concat(
 // payloads are kinds and keys below which anything may be a secret, even a number.
 var payloads = []string{
 	"files", "inlineManifests", "extraManifestHeaders", "manifest", "pods", "pod", "env", "environment", "headers", "auth",
-	"EnvironmentConfig", "EtcFileConfig", "ExtensionServiceConfig", "ContainerConfig", "RegistryAuthConfig",
+	"EnvironmentConfig", "EtcFileConfig", "ExtensionServiceConfig", "ContainerConfig", "RegistryAuthConfig", "InlineDataVolumeConfig",
+	"VirtualMachineConfig", "configFiles", "kubeconfig",
 }
 
 var (

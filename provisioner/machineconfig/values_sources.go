@@ -88,7 +88,7 @@ func (r *recipe) rate() []ingredient {
 	for i, p := range r.parts {
 		is := public
 		switch isFile := p.file != inventoryPart; {
-		case p.protected:
+		case p.protected, topfSecretMark.Match(p.data):
 			is = confidential
 		case isFile && around.keepsOut(p.file):
 			if is = confidential; around.ignores(r.folder, true) {

@@ -115,6 +115,19 @@ func TestAPatchThatGitIncludesAgainIsPublic(t *testing.T) {
 	}
 }
 
+func TestI9AFieldThatTopfMarksIsHiddenWithItsOldValue(t *testing.T) {
+	t.Parallel()
+
+	withValue := func(value string) machineconfig.Config {
+		return withPatches(t, "v1.13", map[string]string{"p/a.yaml": "machine:\n  sysctls:\n    a: " + value + " # topf:redact a reason\n"}).read(t)
+	}
+
+	changes := changesTo(t, withValue("hunter2"), withValue("hunter3"))
+	if text := textOfChanges(changes); len(changes) != 1 || strings.Contains(text, "hunter") {
+		t.Errorf("the diff is:\n%s", text)
+	}
+}
+
 func TestNodesWithTheSameChangeShareItsLinesUnlessItIsSecretForOne(t *testing.T) {
 	t.Parallel()
 	var differ machineconfig.Differ

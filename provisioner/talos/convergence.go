@@ -145,7 +145,7 @@ func condense(text string) string {
 // readBootTasks reads up to a megabyte, and a control plane is booting for as long as it waits for the others. So it leaves
 // out a node that is known to have the etcd service, which only the last task adds (StartAllServices).
 func (r *Running) readBootTasks(ctx context.Context, c *session) error {
-	if r.Stage != runtime.MachineStageBooting.String() || r.Etcd.State != "" {
+	if r.Stage != runtime.MachineStageBooting.String() || r.Etcd.ID != "" {
 		return nil
 	}
 	log, err := readLog(ctx, c, "machined", -1) // it also has a line for each API call

@@ -40,8 +40,10 @@ type Details struct {
 	// ExtraKernelArgs and GrubUseUKICmdline come from machine.install in the machine config. Without that section, the latter is true.
 	ExtraKernelArgs   []string
 	GrubUseUKICmdline bool
-	// EtcdImage is cluster.etcd.image in the machine config. "" means Talos' default.
+	// EtcdImage is the one that the machine config names. "" means Talos' default.
 	EtcdImage string
+	// TimeServers are those in use. They come from the config, the command line, DHCP or Talos' default.
+	TimeServers []string
 }
 
 // Extension is an installed system extension. The version of the one named "schematic" is the Image
@@ -90,6 +92,7 @@ func readDetails(ctx context.Context, c *session, host string) (Details, error) 
 	d.ExtraKernelArgs = install.ExtraKernelArgs
 	d.GrubUseUKICmdline = data != nil && canonical.GrubUsesImageArgs(install.toLegacy())
 	d.EtcdImage = install.etcdImage
+	d.TimeServers = readTimeServers(ctx, c)
 	return d, nil
 }
 

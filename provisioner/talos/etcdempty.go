@@ -19,12 +19,23 @@ import (
 // EtcdEmpty reports whether a control plane is proven to have no data of etcd, and to wait for a
 // bootstrap or for members to join. It is false for a worker.
 //
-// The state Preparing alone proves nothing, because Talos pulls the image before it looks at the data
+// Up to Talos 1.14, the state Preparing alone proves nothing, because Talos pulls the image before it looks at the data
 // or at a bootstrap that it was told (siderolabs/talos, services/etcd.go, PreFunc). So the image must
 // be there, the folder of the data must be empty, and the service must still be Preparing after that.
+// Since 1.15, the node reports the phase of its membership, and pulls the image only afterwards.
 func (a Admin) EtcdEmpty(ctx context.Context, host string) (empty bool, err error) {
 	err = a.call(ctx, host, func(ctx context.Context, c *session) error {
-		for _, holds := range []func(context.Context, *session) (bool, error){etcdPrepares, hasEtcdImage, lacksEtcdData, etcdPrepares} {
+		membership, err := readMembership(ctx, c)
+		if err != nil {
+			return callError(ctx, "checking the etcd data", host, err)
+		}
+
+		proof := []condition{etcdPrepares, hasEtcdImage, lacksEtcdData, etcdPrepares}
+		if membership != nil {
+			proof = []condition{lacksBootstrapRequest, etcdAwaitsCluster, lacksEtcdData, etcdAwaitsCluster}
+		}
+
+		for _, holds := range proof {
 			yes, err := holds(ctx, c)
 			if err != nil {
 				return callError(ctx, "checking the etcd data", host, err)
@@ -38,6 +49,9 @@ func (a Admin) EtcdEmpty(ctx context.Context, host string) (empty bool, err erro
 	})
 	return empty, err
 }
+
+// condition is something that a node is asked to confirm.
+type condition func(context.Context, *session) (bool, error)
 
 func etcdPrepares(ctx context.Context, c *session) (bool, error) {
 	services, _, err := listServices(ctx, c)

@@ -15,7 +15,6 @@ import (
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/cosi-project/runtime/pkg/state/impl/inmem"
-	"github.com/cosi-project/runtime/pkg/state/impl/namespaced"
 	"github.com/cosi-project/runtime/pkg/state/protobuf/server"
 	"github.com/siderolabs/crypto/x509"
 	clusterapi "github.com/siderolabs/talos/pkg/machinery/api/cluster"
@@ -119,7 +118,7 @@ func (f *fake) serverTLS(t *testing.T) *tls.Config {
 }
 
 func (f *fake) state(t *testing.T) state.CoreState {
-	st := namespaced.NewState(inmem.Build)
+	st := inmem.NewState()
 	for _, r := range f.resources {
 		if err := st.Create(context.Background(), r.DeepCopy()); err != nil {
 			t.Fatal(err)

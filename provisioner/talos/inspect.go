@@ -97,20 +97,23 @@ func (r *Running) readStatus(ctx context.Context, c *session) error {
 	for _, reported := range spec.Status.UnmetConditions {
 		condition := machinestatus.Condition{Name: machinestatus.Name(reported.Name), Reason: reported.Reason}
 		if condition.Name == machinestatus.Time {
-			condition.Reason += describeTimeServers(ctx, c)
+			if servers := readTimeServers(ctx, c); len(servers) > 0 {
+				condition.Reason += " with " + strings.Join(servers, " or ")
+			}
+			r.Stall.Clock = condition.Reason
 		}
 		r.Unmet = append(r.Unmet, condition.String())
 	}
 	return nil
 }
 
-// describeTimeServers names those that the node uses, which may come from its config, its command line or DHCP.
-func describeTimeServers(ctx context.Context, c *session) string {
+// readTimeServers returns those that the node uses, which may come from its config, its command line or DHCP.
+func readTimeServers(ctx context.Context, c *session) []string {
 	status, err := safe.StateGetByID[*network.TimeServerStatus](ctx, c.COSI, network.TimeServerID)
-	if err != nil || len(status.TypedSpec().NTPServers) == 0 {
-		return ""
+	if err != nil {
+		return nil
 	}
-	return " with " + strings.Join(status.TypedSpec().NTPServers, " or ")
+	return status.TypedSpec().NTPServers
 }
 
 func (r *Running) readModel(ctx context.Context, c *session) error {

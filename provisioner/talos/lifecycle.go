@@ -17,7 +17,8 @@ import (
 func upgradeLifecycle(ctx context.Context, c *session, host string, request UpgradeRequest, result *UpgradeResult) error {
 	lines := &installerLines{redact: redactorFor(ctx, c, request.Image), emit: request.Line}
 	defer func() { result.Lines = lines.kept }()
-	name, err := pullImage(ctx, c, host, request.Image, systemImages(), nil)
+	where := chooseInstallerImages(ctx, c)
+	name, err := pullImage(ctx, c, host, request.Image, where, nil)
 	if err != nil {
 		return err
 	}
@@ -25,7 +26,7 @@ func upgradeLifecycle(ctx context.Context, c *session, host string, request Upgr
 		return err
 	}
 	stream, err := c.LifecycleClient.Upgrade(ctx, &machine.LifecycleServiceUpgradeRequest{
-		Containerd: systemImages(), Source: &machine.InstallArtifactsSource{ImageName: name},
+		Containerd: where, Source: &machine.InstallArtifactsSource{ImageName: name},
 	})
 	for err == nil {
 		var answer *machine.LifecycleServiceUpgradeResponse

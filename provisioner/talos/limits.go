@@ -74,13 +74,16 @@ func parseLimits(data []byte) (limits configLimits) {
 	if ca := cfg.K8sAggregatorCAConfig(); ca != nil {
 		add("aggregator-ca", ca.IssuingCA())
 	}
-	add("etcd-ca", cfg.Cluster().Etcd().CA())
+	if ca := cfg.EtcdCAConfig(); ca != nil {
+		add("etcd-ca", ca.IssuingCA())
+	}
 	return limits
 }
 
 // etcdQuotaOf returns 0 if a negative value disables the quota.
-func etcdQuotaOf(cfg config.Config) int64 {
-	for _, text := range cfg.Cluster().Etcd().ExtraArgs()["quota-backend-bytes"] {
+func etcdQuotaOf(cfg config.Provider) int64 {
+	member, _ := canonical.EtcdMember(cfg)
+	for _, text := range member.ExtraArgs()["quota-backend-bytes"] {
 		if quota, err := strconv.ParseInt(text, 0, 64); err == nil && quota != 0 {
 			return max(quota, 0)
 		}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"net/url"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/cosi-project/runtime/pkg/safe"
+	"github.com/siderolabs/talos/pkg/machinery/redactable"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 
 	"github.com/talos-provision/provision/internal/config/manifest"
@@ -81,8 +83,12 @@ func readManifests(ctx context.Context, c *session, host string) (objects []map[
 // downloadFailed reports whether the last attempt for a URL has failed. No resource shows that if the URL of a named
 // manifest has changed (ExtraManifestController.processURL).
 func downloadFailed(log, address string) bool {
-	quoted := strconv.Quote(address)
-	return strings.LastIndex(log, "error downloading "+strings.ReplaceAll(quoted, `"`, `\"`)) > strings.LastIndex(log, "downloaded manifest "+quoted)
+	redacted, _ := redactable.RedactURL(address) // Talos 1.15 logs this form
+
+	return slices.ContainsFunc([]string{address, redacted}, func(logged string) bool {
+		quoted := strconv.Quote(logged)
+		return strings.LastIndex(log, "error downloading "+strings.ReplaceAll(quoted, `"`, `\"`)) > strings.LastIndex(log, "downloaded manifest "+quoted)
+	})
 }
 
 // manifestName leaves out the parts of a URL that may have a token (I9).

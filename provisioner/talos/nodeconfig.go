@@ -59,7 +59,7 @@ func readConfigByID(ctx context.Context, c *session, id resource.ID) ([]byte, er
 type installSection struct {
 	ExtraKernelArgs   []string `yaml:"extraKernelArgs"`
 	GrubUseUKICmdline bool     `yaml:"grubUseUKICmdline"`
-	// etcdImage is cluster.etcd.image, which is in the same document.
+	// etcdImage is cluster.etcd.image, or the image of an EtcdMemberConfig.
 	etcdImage string
 	isGiven   bool
 }
@@ -80,6 +80,9 @@ func installSectionOf(data []byte) (installSection, error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	for {
 		var document struct {
+			Kind string `yaml:"kind"`
+			// Image has other types in other kinds.
+			Image   yaml.Node `yaml:"image"`
 			Machine struct {
 				Install *installSection `yaml:"install"`
 			} `yaml:"machine"`
@@ -103,6 +106,9 @@ func installSectionOf(data []byte) (installSection, error) {
 		}
 		if image := document.Cluster.Etcd.Image; image != "" {
 			found.etcdImage = image
+		}
+		if document.Kind == "EtcdMemberConfig" {
+			found.etcdImage = document.Image.Value
 		}
 	}
 }

@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -24,6 +26,19 @@ const pullTimeout = 20 * time.Minute
 // nothing uses (image_gc.go).
 func systemImages() *common.ContainerdInstance {
 	return &common.ContainerdInstance{Driver: common.ContainerDriver_CRI, Namespace: common.ContainerdNamespace_NS_SYSTEM}
+}
+
+// chooseInstallerImages takes the containerd in memory if SELinux enforces, because Talos then runs no installer in the other
+// one (checkUpgradeContainerd in internal/app/lifecycle).
+func chooseInstallerImages(ctx context.Context, c *session) *common.ContainerdInstance {
+	where := systemImages()
+
+	security, err := safe.StateGetByID[*runtime.SecurityState](ctx, c.COSI, runtime.SecurityStateID)
+	if err == nil && security.TypedSpec().SELinuxState == runtime.SELinuxStateEnforcing {
+		where.Driver = common.ContainerDriver_CONTAINERD
+	}
+
+	return where
 }
 
 // Pull makes the node pull an installer image. So a missing tag or schematic is noticed before

@@ -105,7 +105,7 @@ type Node struct {
 
 // Etcd is the etcd service of a control plane.
 type Etcd struct {
-	// Service has the health of etcd. Its State and Message are the same as those below.
+	// Service has the health of etcd. It is zero while Talos has not loaded the service.
 	Service
 	// State is, for example, "Running", "Preparing", "Waiting" or "Failed".
 	State string
@@ -114,4 +114,6 @@ type Etcd struct {
 	// Waiting means that there is no member yet, and that etcd waits for others or for its
 	// bootstrap.
 	Waiting bool
+	// Phase is that of its membership, such as "joining" or "member". It is empty before Talos 1.15.
+	Phase string
 }

@@ -74,7 +74,10 @@ func (r *Running) readServices(ctx context.Context, c *session) error {
 			r.KubeletUp = s.State == "Running" && s.HealthKnown && s.Healthy
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return r.readEtcdMembership(ctx, c)
 }
 
 // coreServices are the names of services and their states that Talos quotes in events.

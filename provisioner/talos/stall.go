@@ -13,6 +13,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
 	"github.com/talos-provision/provision/internal/cluster/machinestatus"
+	"github.com/talos-provision/provision/internal/util/release"
 )
 
 // This file reads what holds up a boot.
@@ -30,7 +31,7 @@ func (r *Running) readFailedVolumes(ctx context.Context, c *session) error {
 		}
 
 		id := printable(v.Metadata().ID())
-		isAwaited := id == constants.EphemeralPartitionLabel || strings.HasPrefix(r.Stall.Task, "mount")
+		isAwaited := id == constants.EphemeralPartitionLabel || strings.HasPrefix(r.Stall.Task, "mount") || r.holdsUpTPMLock(ctx, c, v.Metadata().ID())
 
 		r.Stall.Volumes = append(r.Stall.Volumes, machinestatus.Volume{
 			ID: id, Error: condense(redactorFor(ctx, c, "").clean(v.TypedSpec().ErrorMessage)),
@@ -39,6 +40,20 @@ func (r *Running) readFailedVolumes(ctx context.Context, c *session) error {
 	}
 
 	return nil
+}
+
+// holdsUpTPMLock reports whether a volume has a TPM key. Since Talos 1.14.9, the CRI only starts when all of those are open
+// (hack/release.toml of Talos 1.15.0, "CRI Waits for the TPM Lock").
+func (r *Running) holdsUpTPMLock(ctx context.Context, c *session, volume string) bool {
+	version, _ := release.Parse(r.Version)
+	if version.Minor < 14 || version.Minor == 14 && version.Patch < 9 {
+		return false
+	}
+
+	config, err := safe.StateGetByID[*block.VolumeConfig](ctx, c.COSI, volume)
+	isTPM := func(key block.EncryptionKey) bool { return key.Type == block.EncryptionKeyTPM }
+
+	return err == nil && slices.ContainsFunc(config.TypedSpec().Encryption.Keys, isTPM)
 }
 
 // taskEvent matches the lines of runTask in Talos' v1alpha1_controller.go. In a container, they have a time.

@@ -30,7 +30,9 @@ func (r *Runner) checkBootConfigs(ctx context.Context, plan *Plan) {
 			ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 			defer cancel()
 			for _, f := range checkBootConfig(ctx, r.talos, *n) {
-				f.Blocks = ScopeRun // the other nodes have the same patches, and the cluster must not stay half upgraded
+				if f.Blocks != ScopeNote {
+					f.Blocks = ScopeRun // the other nodes have the same patches, and the cluster must not stay half upgraded
+				}
 				n.Findings = append(n.Findings, f)
 			}
 			return nil
@@ -62,7 +64,7 @@ func checkBootConfig(ctx context.Context, reader rolloutapi.ConfigReader, n Plan
 		}
 	}
 	if len(faults) == 0 {
-		return nil
+		return slices.Concat(noteNewWarnings(stored, n), noteNTS(stored, n))
 	}
 	node, wanted := reader.WantedConfig(n.Host)
 	findings := make([]Finding, 0, len(faults))
@@ -94,10 +96,14 @@ func faultsWith(config machineconfig.Config, node inventory.Node, stop Version) 
 		if f.Severity != inventory.Error || !slices.Contains(rulesOfVersions, f.Rule) {
 			continue
 		}
-		text := strings.TrimPrefix(f.Message, "the machine config of "+node.ID()+" ")
-		faults = append(faults, configFault{stop: stop, text: text, hint: f.Hint, origin: inventory.Origin{File: f.File, Line: f.Line}})
+		faults = append(faults, configFault{stop: stop, text: predicateOf(f, node), hint: f.Hint, origin: inventory.Origin{File: f.File, Line: f.Line}})
 	}
 	return faults
+}
+
+// predicateOf returns the part of a finding that completes "The machine config ...".
+func predicateOf(f inventory.Finding, node inventory.Node) string {
+	return strings.TrimPrefix(f.Message, "the machine config of "+node.ID()+" ")
 }
 
 // repeats reports whether another fault is the same, possibly at another stop.

@@ -11,7 +11,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
 
-const knownTalos, untestedTalos = "v1.14.5", "v1.15.0"
+const knownTalos, untestedTalos = "v1.15.0", "v1.16.0"
 
 func TestAnUpgradeToAnUntestedTalosIsTheFirstUntilAControlPlaneRunsIt(t *testing.T) {
 	t.Parallel()
@@ -58,7 +58,7 @@ func TestAnUntestedTalosThatFailsTakesOnlyOneWorkerDown(t *testing.T) {
 func TestAnUntestedTalosOnlyRefusesTheKubernetesThatItCannotRun(t *testing.T) {
 	t.Parallel()
 
-	for kubernetes, isAllowed := range map[string]bool{"v1.31.9": false, "v1.33.0": true, "v1.37.0": true, "v1.38.0": true, "v1.39.0": false} {
+	for kubernetes, isAllowed := range map[string]bool{"v1.32.9": false, "v1.34.0": true, "v1.38.0": true, "v1.39.0": true, "v1.40.0": false} {
 		if err := upgrade.RunsKubernetes(version(t, untestedTalos), kubernetes); (err == nil) != isAllowed {
 			t.Errorf("Kubernetes %s: %v", kubernetes, err)
 		}

@@ -100,7 +100,7 @@ func (n *node) rescueOrFail(ctx context.Context, verdict Verdict, seen talos.Run
 		return n.rescueShutdown(ctx, seen)
 	case n.record.Image != "" && (verdict == VerdictRolledBack || verdict == VerdictWrongSchematic):
 		return transition{}, n.explainOldImage(ctx, verdict, seen)
-	case verdict == VerdictNotReady && seen.Stall.HasCause():
+	case verdict == VerdictNotReady && (seen.Stall.HasCause() || seen.Stall.Clock != ""):
 		hint := advice.Text(advice.AskDiagnosis(n.r.o.Cluster))
 
 		return transition{}, &failure{verdict: verdict, err: errors.New(describe(n.record, verdict, seen)), hint: hint}

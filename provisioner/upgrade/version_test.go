@@ -117,7 +117,8 @@ func TestCompatibility(t *testing.T) {
 		{"v1.13.9", "v1.11.0", ""},
 		{"v1.13.9", "v1.10.9", "too old"},
 		{"v1.11.6", "v1.13.9", "too new to downgrade"},
-		{"v1.15.0", "v1.14.0", "not supported"},
+		{"v1.15.0", "v1.13.9", ""},
+		{"v1.16.0", "v1.15.0", "not supported"},
 		{"v1.99.0", "v1.98.0", "not supported"},
 	} {
 		err := upgrade.Replaces(version(t, c.target), version(t, c.host))

@@ -22,7 +22,7 @@ const effectsPage = `# Effects of config changes
 - A row covers all keys nested under it, and the most specific row wins.
 - Adding or removing a document has the effect of whichever of its keys comes last in the table above.
 - The observer is what a rollout checks. A quick change restarts nothing and leaves the network alone.
-- The rows name settings as the documents of Talos 1.14 do. [The last table](#keys-of-v1alpha1) translates the older keys.
+- The rows name settings as the documents of Talos 1.15 do. [The last table](#keys-of-v1alpha1) translates the older keys.
 - Settings that only move between v1alpha1 and a document have no effect. They are counted in one line, and in JSON in one key that has "moved".
 - A setting that changes as it moves, or that neither config spells out, is named by its place in the documents. A name in parentheses follows from the form, and has no key.
 - A key that states a default, or that a worker ignores, is applied at once and changes nothing.

@@ -36,6 +36,14 @@ A ~.tpl~ file in a patch directory is always a template. One referenced directly
 | ~.ClusterEndpoint~ ~.KubernetesVersion~ ~.TalosVersion~ ~.SchematicID~ | the matching inventory field; versions start with ~v~ |
 
 ~.Node.RuntimeData~ does not exist, so use ~.TalosVersion~. The directory ~{{ .labels.role }}/~ may be named ~control-plane~. Subdirectories are not read.
+
+topf takes its functions from [sprout](https://docs.atom.codes/sprout/). The functions above also work by sprout's names, and with the main argument last,
+as in ~get "labels" .Node.Data | toYAML~.
+
+Two functions take the same types in both libraries, so a ~.tpl~ file gets sprout's meaning by the form of the call. ~regexReplaceAll~ does if a
+fixed replacement comes before the value. ~dig~ takes no default if it has one key, or if it is piped into ~default~.
+
+A patch with the comment ~# topf:redact~ is secret as a whole, so ~config diff~ shows none of its values.
 `
 
 // templates returns the page about what a template can use.

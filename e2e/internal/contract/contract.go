@@ -1,5 +1,5 @@
 // Package contract says what a running Talos cluster does, as tests that know only the Talos API and the
-// Kubernetes API. They run against real Talos 1.13 and 1.14 in e2e/cluster, and against the emulator in this package.
+// Kubernetes API. They run against real Talos 1.13 to 1.15 in e2e/cluster, and against the emulator in this package.
 // RunMachine does the same for one machine with a disk, which real Talos has only in QEMU.
 // If the two differ, the emulator is wrong.
 package contract
@@ -63,6 +63,7 @@ func Run(t *testing.T, c Cluster) {
 		{"AnAuditPolicyTypoFailsItsControllerUntilItIsReverted", suite.auditPolicyTypo},
 		{"AnUnapprovedKubeletCertificateIsADiagnostic", suite.unapprovedCSR},
 		{"ImagesArePulledListedAndRemovedByNamespace", suite.imageNamespaces},
+		{"EtcdReportsItsMembershipSinceTalos115", suite.etcdMembership},
 		{"EtcdIsDefragmentedAndDisarmed", suite.etcdMaintenance},
 		{"EtcdListsTheControlPlanesAndMovesItsLeader", suite.etcdLeadership},
 		{"AnEtcdDowngradeLowersTheStorageVersionOfAllMembers", suite.etcdDowngrade},

@@ -33,13 +33,14 @@ func TestTheEmulatorKeepsTheContractWithARealKubernetesAPI(t *testing.T) {
 
 // These are the versions that e2e/cluster runs for real.
 const (
-	previous = "v1.13.9"
-	current  = "v1.14.1"
+	legacy   = "v1.13.9"
+	previous = "v1.14.1"
+	current  = "v1.15.0"
 )
 
 func forEachVersion(t *testing.T, test func(t *testing.T, version string)) {
 	t.Helper()
-	for _, version := range []string{previous, current} {
+	for _, version := range []string{legacy, previous, current} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			test(t, version)
@@ -54,7 +55,7 @@ func TestTheEmulatorKeepsTheContractOfAMachine(t *testing.T) {
 
 func runMachine(t *testing.T, version string) {
 	t.Helper()
-	const broken = "v1.13.11"
+	const broken = "v1.14.3"
 	dir := t.TempDir()
 	f := startReady(t, fleet.Config{
 		Dir: dir, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}, TalosVersion: version,
@@ -63,7 +64,7 @@ func runMachine(t *testing.T, version string) {
 	m := f.Machines()[1]
 	contract.RunMachine(t, contract.Machine{
 		Talosconfig: filepath.Join(dir, "configs", "prod", "talosconfig"), Address: m.IP,
-		Version: version, OtherVersion: "v1.13.10", BrokenVersion: broken, Poll: 20 * time.Millisecond,
+		Version: version, OtherVersion: "v1.14.2", BrokenVersion: broken, Poll: 20 * time.Millisecond,
 		Installer:   func(version string) string { return "registry.example/installer:" + version },
 		BootEntries: func() ([]string, error) { return m.Disk.State().UKIs(), nil },
 		BootFromNetwork: func(args ...string) {

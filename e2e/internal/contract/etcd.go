@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/client"
+	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 	"google.golang.org/grpc/codes"
 )
@@ -173,4 +175,17 @@ func (s suite) etcdMaintenance() {
 		}
 		return expect(len(answer.GetMessages()[0].GetMemberAlarms()), 0, nil)
 	}))
+}
+
+func (s suite) etcdMembership() {
+	hasResource := !s.isTalos113() && !strings.HasPrefix(s.Version, "v1.14.")
+
+	s.eventually("a member reports its phase since Talos 1.15", func(ctx context.Context) error {
+		status, err := get[*etcd.MembershipStatus](ctx, s.controlPlanes()[0], etcd.MembershipStatusID)
+		if err != nil {
+			return expect(hasResource, false, nil)
+		}
+
+		return expect(status.TypedSpec().Phase, etcd.MembershipPhaseMember, expect(hasResource, true, nil))
+	})
 }

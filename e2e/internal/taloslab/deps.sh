@@ -12,13 +12,13 @@
 #   coredns/     CoreDNS
 #   images/      a file tree for each image that needs more of this Debian than base/
 #
-# Without an argument, it builds only the product's default version of Talos. The argument "cluster" adds
-# the minor version before that, a stand-in for the one after it, and a database:
+# Without an argument, it builds only the product's default version of Talos, and its talosctl in ../talosctl.
+# The argument "cluster" adds the two minor versions before that, and a database:
 #
 #   cloudnative-pg/  the operator, and the manifest of its release
 #   postgresql/      a file tree with PostgreSQL of conda-forge, for its image
 #
-# The argument "vm" adds that minor version too, and what a virtual machine needs:
+# The argument "vm" adds the previous minor version, and what a virtual machine needs:
 #
 #   talos/       one more version, which is the source of the previous one under another tag
 #   metrics/     metrics-server
@@ -32,10 +32,10 @@ CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/talos-provision/taloslab
 RUNTIME=(runc=1.4.1 cni-plugins=1.3.0 libseccomp)
 KUBERNETES=(1.33.4 1.34.3)
 # versions.go has the same versions.
-TALOS=v1.14.1
-PREVIOUS_TALOS=v1.13.9
-BROKEN_TALOS=v1.13.11
-NEXT_TALOS=v1.15.0
+TALOS=v1.15.0
+PREVIOUS_TALOS=v1.14.1
+BROKEN_TALOS=v1.14.3
+LEGACY_TALOS=v1.13.9
 POSTGRESQL=18.6
 # Talos 1.13 and 1.14 are written for this kernel series, and for a newer udev and xfsprogs than Debian 12 has.
 KERNEL=6.18
@@ -53,7 +53,7 @@ say() { printf 'deps: %s\n' "$*" >&2; }
 # FOLDER was made from the same INPUTS.
 ensure() {
 	local folder=$CACHE/$1 stamp
-	stamp=$(sha256sum <<<"$2 $(declare -f "$3" compile conda unpack)")
+	stamp=$(sha256sum <<<"$2 $(declare -f "$3" compile conda unpack)$([ "$3" != newest_talos ] || declare -f trim_talos)")
 	shift 2
 	[ "$(cat "$folder.stamp" 2>/dev/null)" != "$stamp" ] || return 0
 	rm -rf "$folder" "$folder.stamp"
@@ -74,21 +74,31 @@ talos() {
 		github.com/siderolabs/talos/{internal/app/machined,internal/app/init,cmd/installer}
 }
 
-# next_talos MODULE TAG FOLDER links machined under the tag of the next minor version. Talos refuses every config unless its table
-# of Kubernetes versions has a row for its own tag. The linker cannot set a number, so that of the last row is raised in the file.
-next_talos() {
-	local machinery=github.com/siderolabs/talos/pkg/machinery minor=${2#v1.} address offset
-	minor=${minor%%.*}
-	compile "$1" "$3" "-s=false -X $machinery/gendata.VersionTag=$2" github.com/siderolabs/talos/internal/app/machined
-
-	address=$(go tool nm "$3/machined" | awk -v name="$machinery/compatibility/talos1$((minor - 1)).MajorMinor" '$3 == name { print $1 }')
-	offset=$((0x$address - 0x400000 + 8)) # the file is mapped at 0x400000, and the minor version is the second of two uint64
-	if [ "$(od -An -tu8 -j $offset -N 8 "$3/machined")" -ne $((minor - 1)) ]; then
-		say "the table of Talos versions is not at its place in $3/machined"
-		exit 1
-	fi
-	printf '%b' "\\x$(printf %02x "$minor")" | dd of="$3/machined" bs=1 seek=$offset conv=notrunc status=none
+# trim_talos SOURCE changes a copy of Talos 1.15 so that it compiles without three dependencies that not every module proxy
+# serves. It loses the filter of packet captures, SideroLink's pre-shared key, and the SMART data of disks.
+trim_talos() {
+	local machined=$1/internal/app/machined
+	sed -i '/afpacket.OptBPFFilter/d' "$machined/internal/server/v1alpha1/v1alpha1_server.go"
+	sed -i '/PresharedKeySupported/d; s/resp\.PresharedKey/""/' "$machined/pkg/controllers/siderolink/manager.go"
+	sed -i '/\/smartprobe"$/d; s/prober = smartprobe.Prober{}/return nil/' "$machined/pkg/controllers/block/smart_status.go"
 }
+
+# newest_talos MODULE TAG FOLDER builds from such a copy, and adds talosctl and etcd, which is named server.
+newest_talos() {
+	local talos=github.com/siderolabs/talos copy=$3/module
+	say "building ${3#"$CACHE"/} from e2e/internal/taloslab/modules/$1, which takes minutes the first time"
+	cp -r "modules/$1" "$copy"
+	go mod download -C "$copy" $talos
+	cp -r --no-preserve=mode "$(go list -C "$copy" -m -f '{{.Dir}}' $talos)" "$copy/talos"
+	trim_talos "$copy/talos"
+	go mod edit -C "$copy" -replace $talos=./talos
+
+	CGO_ENABLED=0 go build -C "$copy" -trimpath -buildvcs=false -ldflags "-s -w -X $talos/pkg/machinery/gendata.VersionTag=$2" -o "$3/" tool
+	rm -rf "$copy"
+}
+
+# link FILE FOLDER
+link() { ln "$1" "$2/"; }
 
 # etcd MODULE FOLDER
 etcd() { compile "$1" "$2" '' go.etcd.io/etcd/server/v3; }
@@ -245,23 +255,25 @@ for version in "${KUBERNETES[@]}"; do ensure "kubernetes/v$version" "$version" k
 ensure base "${RUNTIME[*]} ${KUBERNETES[*]}" base
 for version in "${KUBERNETES[@]}"; do ensure "kube-proxy/v$version" "$version" kube_proxy "$version"; done
 ensure images '' images
-ensure_built "talos/$TALOS" talos talos-1.14 $TALOS
-ensure_built etcd/3.7 etcd talos-1.14
-# containerd 2.3 does not compile with the CRI API that Talos 1.14 requires.
+ensure_built "talos/$TALOS" newest_talos talos-1.15 $TALOS
+built=$(cat "$CACHE/talos/$TALOS.stamp")
+ensure etcd/3.7 "$built" link "$CACHE/talos/$TALOS/server"
+ensure ../talosctl "$built" link "$CACHE/talos/$TALOS/talosctl"
+# containerd 2.3 does not compile with the CRI API that newer versions of Talos require.
 ensure_built containerd containerd talos-1.13
 ensure coredns "$(cat modules/coredns/{go.mod,main.go})" coredns
 if [ "${1:-}" = cluster ] || [ "${1:-}" = vm ]; then
-	ensure_built etcd/3.6 etcd etcd-3.6
-	ensure_built "talos/$PREVIOUS_TALOS" talos talos-1.13 $PREVIOUS_TALOS
+	ensure_built "talos/$PREVIOUS_TALOS" talos talos-1.14 $PREVIOUS_TALOS
 fi
 if [ "${1:-}" = cluster ]; then
-	ensure_built "talos/$NEXT_TALOS" next_talos talos-1.14 $NEXT_TALOS
+	ensure_built etcd/3.6 etcd etcd-3.6
+	ensure_built "talos/$LEGACY_TALOS" talos talos-1.13 $LEGACY_TALOS
 	ensure_built cloudnative-pg cloudnative_pg cloudnative-pg
 	ensure postgresql $POSTGRESQL postgresql $POSTGRESQL
 fi
 if [ "${1:-}" = vm ]; then
 	ensure_built metrics metrics metrics-server
 	ensure debian "$KERNEL $SUITE ${PACKAGES[*]}" debian
-	ensure_built "talos/$BROKEN_TALOS" talos talos-1.13 $BROKEN_TALOS
+	ensure_built "talos/$BROKEN_TALOS" talos talos-1.14 $BROKEN_TALOS
 fi
 say "Talos lab: $CACHE"

@@ -92,16 +92,14 @@ func withServices(test func(*Lab)) func(*Lab) {
 	}
 }
 
-// RunVersion is Run with TalosVersion or PreviousTalos.
+// RunVersion is Run with another version of Talos, and with machines that can be upgraded by one minor version.
 func RunVersion(t testing.TB, talos string, limit time.Duration, test func(*Lab)) {
 	t.Helper()
-	run(t, talos, TalosVersion, limit, "talos/"+talos, "make deps-cluster", test)
-}
-
-// RunWithNextTalos is Run with machines that can be upgraded to NextTalos.
-func RunWithNextTalos(t testing.TB, limit time.Duration, test func(*Lab)) {
-	t.Helper()
-	run(t, TalosVersion, NextTalos, limit, "talos/"+NextTalos, "make deps-cluster", test)
+	newest := TalosVersion
+	if talos == LegacyTalos {
+		newest = PreviousTalos
+	}
+	run(t, talos, newest, limit, "talos/"+talos, "make deps-cluster", test)
 }
 
 // run needs the folders of deps.sh up to the last one, which the command provides. own are further programs of this folder.

@@ -10,27 +10,30 @@ import (
 // The versions that deps.sh provides.
 const (
 	// TalosVersion is the default of the lab and of the product.
-	TalosVersion = "v1.14.1"
+	TalosVersion = "v1.15.0"
 	// PreviousTalos is of the minor version before that.
-	PreviousTalos = "v1.13.9"
-	// NextTalos is the source of TalosVersion under the tag of the next minor version, which the product does not know.
-	NextTalos = "v1.15.0"
+	PreviousTalos = "v1.14.1"
+	// LegacyTalos is for the tests of what Talos 1.14 has changed: its etcd, its reserved flags and its changes without a reboot.
+	LegacyTalos = "v1.13.9"
 	// BrokenTalos is the source of PreviousTalos under another tag, for a VM. It installs. At its boot, machined
 	// fails just after it has loaded META, and rolls back.
-	BrokenTalos = "v1.13.11"
+	BrokenTalos = "v1.14.3"
 
 	OldKubernetes = "v1.33.4"
 	NewKubernetes = "v1.34.3"
+
+	// previousKernel is DefaultKernelVersion in the machinery of PreviousTalos.
+	previousKernel = "6.18.51-talos"
 
 	postgresVersion = "18.6"
 )
 
 // The version contracts of machine configs.
 const (
-	// Contract has the documents of Talos 1.14.
-	Contract = "v1.14"
-	// PreviousContract has the settings of Kubernetes in v1alpha1. A cluster keeps it when Talos is upgraded.
-	PreviousContract = "v1.13"
+	// Contract is the default of TalosVersion.
+	Contract = "v1.15"
+	// LegacyContract has the settings of Kubernetes in v1alpha1. A cluster keeps it when Talos is upgraded.
+	LegacyContract = "v1.13"
 )
 
 // minorOf returns "v1.14" for "v1.14.1", and "3.7" for "3.7.1".
@@ -54,6 +57,9 @@ var patchFiles embed.FS
 // Patches returns the patches in the form of a version contract.
 func (l *Lab) Patches(contract string) Patches {
 	l.t.Helper()
+	if contract != LegacyContract {
+		contract = "v1.14" // the later ones have the same documents
+	}
 	read := func(name string) string {
 		text, err := patchFiles.ReadFile(path.Join("patches", contract, name))
 		l.check(err)

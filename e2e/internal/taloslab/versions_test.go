@@ -14,15 +14,15 @@ func TestTheDefaultOfTheLabIsTheDefaultOfTheProduct(t *testing.T) {
 	if TalosVersion != gendata.VersionTag {
 		t.Errorf("the lab runs Talos %s, and the product installs %s", TalosVersion, gendata.VersionTag)
 	}
-	if minorOf(TalosVersion) != Contract || minorOf(PreviousTalos) != PreviousContract {
-		t.Errorf("the contracts %s and %s are not those of %s and %s", Contract, PreviousContract, TalosVersion, PreviousTalos)
+	if minorOf(TalosVersion) != Contract || minorOf(LegacyTalos) != LegacyContract {
+		t.Errorf("the contracts %s and %s are not those of %s and %s", Contract, LegacyContract, TalosVersion, LegacyTalos)
 	}
 }
 
 // deps.sh sets the tag when it links Talos, so a module of another version would go unnoticed.
 func TestEachVersionIsBuiltFromItsOwnRelease(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{TalosVersion, PreviousTalos} {
+	for _, version := range []string{TalosVersion, PreviousTalos, LegacyTalos} {
 		file := "modules/talos-" + strings.TrimPrefix(minorOf(version), "v") + "/go.mod"
 		module, err := os.ReadFile(file)
 		if err != nil {

@@ -56,7 +56,7 @@ var (
 	//go:embed vmboot.sh
 	vmBootScript string
 
-	// VMControlPlanePatch is what a VM needs as a control plane with the version contract of PreviousTalos.
+	// VMControlPlanePatch is what a VM needs as a control plane that keeps its static pods in v1alpha1.
 	//
 	//go:embed patches/v1.13/vm-controlplane.yaml
 	VMControlPlanePatch string
@@ -71,8 +71,8 @@ func (l *Lab) packImages(node int, spec VMSpec) {
 	const root = vmFolder + "/root"
 	l.check(os.MkdirAll(vmFolder, 0o750))
 	shared := fmt.Sprintf("FILES='%s' ROOT=%s ", l.Files, root)
-	l.Shell(shared + fmt.Sprintf("CONTAINER=%s CNI_FILE=%s CNI='%s' CNI_PART_FILE=%s CNI_PART='%s' TALOS_KERNEL=%s\n%s",
-		rootfs, cniFile, cniConfig(node, false), cniPartFile, cniPart, constants.DefaultKernelVersion, vmRootScript))
+	l.Shell(shared + fmt.Sprintf("CONTAINER=%s CNI_FILE=%s CNI='%s' CNI_PART_FILE=%s CNI_PART='%s' TALOS_KERNELS='%s'\n%s",
+		rootfs, cniFile, cniConfig(node, false), cniPartFile, cniPart, constants.DefaultKernelVersion+" "+previousKernel, vmRootScript))
 	for _, version := range vmVersions {
 		out := filepath.Join(vmFolder, version)
 		l.Shell(shared + fmt.Sprintf("VERSION=%s OUT=%s PROGRAMS='%s/talos/%s' HOME_OF_VERSION=%s ROOT_DISK=%s EXTENSIONS='%s'\n%s",

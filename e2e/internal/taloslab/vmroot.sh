@@ -14,8 +14,9 @@ mkdir -p .extra boot/EFI dev etc/kubernetes/manifests etc/lvm mnt opt/containerd
 	usr/lib/firmware usr/lib/systemd/network var
 # Talos 1.14 mounts a writable copy of the hardware database.
 touch etc/extensions.yaml usr/lib/udev/hwdb.bin
-# Talos 1.14 reads the lists of modules by the name of its own kernel.
-ln -s "$(ls usr/lib/modules)" "usr/lib/modules/$TALOS_KERNEL"
+# Talos reads the lists of modules by the name of its own kernel.
+debians=$(ls usr/lib/modules)
+for kernel in $TALOS_KERNELS; do ln -s "$debians" "usr/lib/modules/$kernel"; done
 # The first line is Talos' hack/lvm.conf. The lab lacks udev's rules for the device mapper, for which lvm would wait.
 printf '%s\n' 'backup { backup = 0 archive = 0 }' 'activation { udev_sync = 0 udev_rules = 0 }' >etc/lvm/lvm.conf
 mkdir -p "$(dirname "$CNI_FILE")"

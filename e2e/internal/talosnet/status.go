@@ -102,7 +102,7 @@ func (c *Connection) DefaultRoutes() (all []*network.RouteStatus) {
 		if r.Gateway.Is6() {
 			family = nethelpers.FamilyInet6
 		}
-		status := network.NewRouteStatus(network.NamespaceName, network.RouteID(nethelpers.TableMain, family, netip.Prefix{}, r.Gateway, r.Metric, r.link.Name))
+		status := network.NewRouteStatus(network.NamespaceName, network.RouteStatusID(nethelpers.TableMain, family, netip.Prefix{}, r.Gateway, r.Metric, r.link.Name))
 		*status.TypedSpec() = network.RouteStatusSpec{Family: family, Gateway: r.Gateway, OutLinkName: r.link.Name, Table: nethelpers.TableMain, Priority: r.Metric}
 		all = append(all, status)
 	}

@@ -10,6 +10,7 @@ const (
 	InPOST           Cause = "in-post"
 	VolumeFailed     Cause = "volume-failed"
 	PullFailed       Cause = "pull-failed"
+	NoTimeSync       Cause = "no-time-sync"
 	PoweredOff       Cause = "powered-off"
 	Starting         Cause = "starting"
 	NoNetwork        Cause = "no-network"
@@ -65,5 +66,5 @@ func Causes() []Cause {
 // repair must not hide an outage.
 var urgentCauses = []Cause{
 	HoldBlocksQuorum, PoweredOff, NewHardware, InPOST, FirmwareUpdate, Starting, NoNetwork, UpgradeNotBooted, NoPowerState, NoResponse,
-	TalosUnreachable, VolumeFailed, PullFailed, NoQuorum, StaleEtcd, Wiped, NoConfig, OtherMachine,
+	TalosUnreachable, VolumeFailed, NoTimeSync, PullFailed, NoQuorum, StaleEtcd, Wiped, NoConfig, OtherMachine,
 }

@@ -17,6 +17,7 @@ var describers = map[Cause]func(examination, []Node) Diagnosis{
 	FirmwareUpdate:   examination.describeFirmwareUpdate,
 	InPOST:           examination.describeInPOST,
 	VolumeFailed:     examination.describeVolumeFailed,
+	NoTimeSync:       examination.describeNoTimeSync,
 	PullFailed:       examination.describePullFailed,
 	PoweredOff:       examination.describePoweredOff,
 	Starting:         examination.describeStarting,

@@ -113,6 +113,8 @@ func (e examination) findCauseOfResponding(n Node) Cause {
 		return UpgradeNotBooted
 	case n.Reach == Unhealthy && n.stall().IsAtVolume():
 		return VolumeFailed
+	case n.Reach == Unhealthy && n.stall().Clock != "":
+		return NoTimeSync
 	case n.Reach == Unhealthy && n.stall().IsAtPull():
 		return PullFailed
 	case n.ControlPlane && e.Quorum == QuorumLost && n.Reach != Unknown && !n.NeverReady:
@@ -170,7 +172,9 @@ func (e examination) isQuorumExplained(byCause map[Cause][]Node) bool {
 	earlier := urgentCauses[:slices.Index(urgentCauses, NoQuorum)]
 
 	return slices.ContainsFunc(earlier, func(c Cause) bool {
-		return slices.ContainsFunc(byCause[c], func(n Node) bool { return n.isMissingMember() || n.ControlPlane && n.stall().HasCause() })
+		return slices.ContainsFunc(byCause[c], func(n Node) bool {
+			return n.isMissingMember() || n.ControlPlane && (n.stall().HasCause() || c == NoTimeSync)
+		})
 	})
 }
 

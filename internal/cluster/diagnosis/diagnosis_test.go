@@ -41,11 +41,12 @@ var (
 	halted   = reporting(bmcreport.Reading{Stage: bmcreport.InPOST, Faults: []bmcreport.Fault{{Severity: bmcreport.Critical, Part: "DIMM A1"}}})
 	updating = reporting(bmcreport.Reading{Stage: bmcreport.InPOST, Update: "BIOS"})
 	atVolume = stalling(machinestatus.Stall{Volumes: []machinestatus.Volume{{ID: "/dev/sdb-1", StopsBoot: true}}})
+	atClock  = stalling(machinestatus.Stall{Clock: "time is not synced with time.cloudflare.com"})
 	atPull   = stalling(machinestatus.Stall{Pull: machinestatus.Pull{Service: "kubelet", Image: "kubelet:v1", GaveUp: true}})
 
 	// states has every value of each fact that decides about a step.
 	states = []node{
-		healthy, unhealthy, off, silent, maintenance, heldAndDown, stale, inPOST, updating, atVolume, atPull, firewalled, withoutAPID,
+		healthy, unhealthy, off, silent, maintenance, heldAndDown, stale, inPOST, updating, atVolume, atClock, atPull, firewalled, withoutAPID,
 		{},
 		{Reach: diagnosis.Silent},
 		{Reach: diagnosis.Isolated, Power: diagnosis.On},
@@ -350,6 +351,10 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 		"failed volumes explain a lost quorum": {
 			[]node{unhealthy, atVolume, atVolume, healthy},
 			answer{diagnosis.VolumeFailed, "provision cluster health prod", []advice.Verb{advice.ConfigApply}},
+		},
+		"a clock that is not in sync explains a lost quorum": {
+			[]node{unhealthy, atClock, atClock, healthy},
+			answer{diagnosis.NoTimeSync, "provision config apply --cluster prod", []advice.Verb{advice.Health}},
 		},
 		"a worker has given up its image": {
 			[]node{healthy, healthy, healthy, atPull},

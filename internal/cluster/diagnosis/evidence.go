@@ -136,6 +136,18 @@ func (e examination) describeVolumeFailed(nodes []Node) Diagnosis {
 	}
 }
 
+func (e examination) describeNoTimeSync(nodes []Node) Diagnosis {
+	evidence := quoteNodes(nodes, func(n Node) []string { return []string{n.stall().Clock} })
+	evidence = append(evidence, "Since Talos 1.14, the default server is asked by NTS, which needs TCP port 4460.")
+
+	return Diagnosis{
+		Summary:  say(nodes, "waits for time sync", "wait for time sync"),
+		Evidence: evidence,
+		Next:     advice.ConfigApply.Of(e.Cluster).Run().After("set `ntp` in the inventory to a time server that the nodes can reach"),
+		Instead:  []advice.Step{e.awaitHealth().If("after a boot or an outage of the server")},
+	}
+}
+
 func (e examination) describePullFailed(nodes []Node) Diagnosis {
 	const work = "make the registry or its mirror reachable from the node"
 

@@ -12,6 +12,8 @@ type Stall struct {
 	// Volumes are those that have failed, also on a node that is ready.
 	Volumes []Volume `json:"volumes,omitempty"`
 	Pull    Pull     `json:"pull,omitzero"`
+	// Clock is set while the time is not in sync, and names the servers. Every boot has that for a moment, so it is no lasting cause.
+	Clock string `json:"clock,omitempty"`
 }
 
 // Volume is a volume that has failed, or has found no disk.

@@ -32,7 +32,7 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	if n.silent() && len(power.report.Known) > 0 {
 		m.Report = &power.report
 	}
-	if n.answers() && n.vitals.Stall.HasCause() {
+	if n.answers() && (n.vitals.Stall.HasCause() || n.vitals.Stall.Clock != "") {
 		m.Stall = new(n.vitals.Stall)
 	}
 	if n.answers() && n.vitals.Stall.IsAtVolume() && len(n.hardware.Faults) > 0 {

@@ -15,6 +15,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/meta"
+	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	yamlv4 "go.yaml.in/yaml/v4"
 
 	"github.com/talos-provision/provision/e2e/needs"
@@ -30,6 +31,8 @@ func newRegistered(kind, version string) (config.Document, error)
 
 const followsForm = "it follows from the kinds of documents, and from no field: see TestWhatASectionImpliesIsASetting and the tests of links"
 
+const notFilledIn = "the samples do not reach its field, and its document is compared as a whole"
+
 // excluded has the accessors that are not compared for their own sake, each with the reason.
 var excluded = map[string]string{
 	"DiscoveryServiceConfigs.Name":                "it only labels the endpoint, and v1alpha1 has none",
@@ -40,7 +43,12 @@ var excluded = map[string]string{
 	"K8sAPIServerConfig.UseAuthenticationConfig":  followsForm,
 	"K8sAuthenticationConfig.Configuration":       "it only counts beside a KubeAPIServerConfig: see TestTheFormHasTheAnonymousAccessThatTheAPIServerUses",
 	"K8sProxyConfig.UseConfigFile":                followsForm,
-	"RunDefaultDHCPOperators":                     followsForm,
+
+	"ContainerConfigs.DependsOn.Containers.Condition":   notFilledIn,
+	"ContainerConfigs.Security.SeccompLocalhostProfile": notFilledIn,
+	"K8sAuthenticationWebhookConfig.Version":            notFilledIn,
+
+	"RunDefaultDHCPOperators": followsForm,
 }
 
 // An accessor counts as compared if some field of a config changes both its result and the form.
@@ -180,6 +188,7 @@ func samples(t reflect.Type, key string) []any {
 	for suffix, texts := range map[string][]any{
 		"machine.type": {"controlplane", "worker"}, "cluster.token": {"a.b", "c.d"}, ".nodeAddressSortAlgorithm": {"v1", "v2"}, "cni.name": {"flannel", "none"},
 		"diskSelector.name": {"", "a"}, "diskSelector.type": {"ssd", "hdd"}, ".cpu": {"1000m", "2000m"}, ".memory": {"1GiB", "2GiB"},
+		".swap": {"1GiB", "2GiB"}, "cpu.limit": {"1000m", "2000m"},
 		"VolumeConfig.name": {"STATE", "EPHEMERAL"}, "LinkAliasConfig.name": {"a", "a%d"}, "RoutingRuleConfig.name": {"1", "2"}, "peer.name": {"a", "b"},
 	} {
 		if strings.HasSuffix(key, suffix) && t.Kind() == reflect.String {
@@ -187,14 +196,15 @@ func samples(t reflect.Type, key string) []any {
 		}
 	}
 	return map[reflect.Type][]any{
-		reflect.TypeFor[string]():         {"10.0.0.1", "10.0.0.2"},
-		reflect.TypeFor[[]byte]():         {[]byte("a"), []byte("b")},
-		reflect.TypeFor[map[string]any](): {map[string]any{"cpu": "1", "memory": "1"}, map[string]any{"cpu": "2", "memory": "2"}},
-		reflect.TypeFor[*url.URL]():       {&url.URL{Scheme: "tcp", Host: "a:1"}, &url.URL{Scheme: "tcp", Host: "b:1"}},
-		reflect.TypeFor[netip.Addr]():     {netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")},
-		reflect.TypeFor[netip.AddrPort](): {netip.MustParseAddrPort("10.0.0.1:1"), netip.MustParseAddrPort("10.0.0.2:1")},
-		reflect.TypeFor[netip.Prefix]():   {netip.MustParsePrefix("10.1.0.0/16"), netip.MustParsePrefix("10.2.0.0/16")},
-		reflect.TypeFor[cel.Expression](): {expression("true"), expression("false")},
+		reflect.TypeFor[string]():           {"10.0.0.1", "10.0.0.2"},
+		reflect.TypeFor[[]byte]():           {[]byte("a"), []byte("b")},
+		reflect.TypeFor[map[string]any]():   {map[string]any{"cpu": "1", "memory": "1"}, map[string]any{"cpu": "2", "memory": "2"}},
+		reflect.TypeFor[*url.URL]():         {&url.URL{Scheme: "tcp", Host: "a:1"}, &url.URL{Scheme: "tcp", Host: "b:1"}},
+		reflect.TypeFor[netip.Addr]():       {netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")},
+		reflect.TypeFor[netip.AddrPort]():   {netip.MustParseAddrPort("10.0.0.1:1"), netip.MustParseAddrPort("10.0.0.2:1")},
+		reflect.TypeFor[netip.Prefix]():     {netip.MustParsePrefix("10.1.0.0/16"), netip.MustParsePrefix("10.2.0.0/16")},
+		reflect.TypeFor[nethelpers.Scope](): {nethelpers.ScopeLink, nethelpers.ScopeHost},
+		reflect.TypeFor[cel.Expression]():   {expression("true"), expression("false")},
 	}[t]
 }
 

@@ -67,6 +67,13 @@ func (b *builder) convert(kinds ...string) {
 // add adds a document with some keys, as object takes them. A document that exists gets them merged in.
 func (b *builder) add(kind, name string, keys ...any) { b.merge(kind, name, object(keys...)) }
 
+// addSet is add for keys that are off or zero by default. It leaves those out, and adds no document without another.
+func (b *builder) addSet(kind, name string, keys ...any) {
+	if root := sparse(keys...); len(root.Content) > 0 {
+		b.merge(kind, name, root)
+	}
+}
+
 func (b *builder) merge(kind, name string, root *yaml.Node) {
 	if i := b.form.index(kind, name); i >= 0 {
 		b.form[i] = Document{Kind: kind, Name: name, Root: merged(b.form[i].Root, root)}

@@ -1,5 +1,5 @@
 // Package canonical computes the effective settings of a machine config, so that two configs can be compared by
-// meaning. Each setting has one place, that of the documents of Talos 1.14, and includes defaults and implied values.
+// meaning. Each setting has one place, that of the documents of Talos 1.15, and includes defaults and implied values.
 // What has no document stays in a document of the kind Legacy.
 //
 // The values come from machinery's accessors, which merge both forms as Talos does. A Form contains secrets. No error
@@ -89,7 +89,7 @@ func sections() []func(*builder) {
 	return []func(*builder){
 		(*builder).machine, (*builder).cluster, (*builder).kernel, (*builder).runtime, (*builder).registries, (*builder).encryption,
 		(*builder).hostname, (*builder).resolver, (*builder).timeSync, (*builder).kubeSpan, (*builder).discovery,
-		(*builder).links, (*builder).install, (*builder).volumes,
-		(*builder).kubernetes, (*builder).node, (*builder).kubelet, (*builder).controlPlane,
+		(*builder).links, (*builder).install, (*builder).volumes, (*builder).workloadResources,
+		(*builder).kubernetes, (*builder).node, (*builder).kubelet, (*builder).controlPlane, (*builder).etcd,
 	}
 }

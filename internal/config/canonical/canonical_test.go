@@ -92,7 +92,7 @@ func TestADefaultThatDependsOnAVersionDiffersFromAPin(t *testing.T) {
 	t.Parallel()
 	checkDiffs(t, []diffCase{
 		{"", "cluster: coreDNS: {image: '" + constants.CoreDNSImage + ":" + constants.DefaultCoreDNSVersion + "'}", "KubeCoreDNSConfig.image"},
-		{"", "cluster: etcd: {image: '" + constants.EtcdImage + ":" + constants.DefaultEtcdVersion + "'}", "cluster.etcd.image"},
+		{"", "cluster: etcd: {image: '" + constants.EtcdImage + ":" + constants.DefaultEtcdVersion + "'}", "EtcdMemberConfig.image"},
 		{"cluster: proxy: {image: 'a:v1.30.1'}", "cluster: proxy: {image: 'a:v1.30.1', mode: nftables}", "KubeProxyConfig.mode"},
 		{"cluster: proxy: {image: 'a:v1.31.1'}", "cluster: proxy: {image: 'a:v1.31.1', mode: nftables}", ""},
 	})

@@ -108,6 +108,7 @@ func (b *builder) accessControl() {
 	}
 	for _, z := range authorizers {
 		b.add("KubeAuthorizerConfig", z.Name(), "type", z.Type(), "webhook", z.Webhook())
+		b.addSet("KubeAuthorizerConfig", z.Name(), "kubeconfig", z.Kubeconfig())
 	}
 }
 
@@ -260,6 +261,7 @@ func (b *builder) manifests() {
 		b.add("KubeFlannelCNIConfig", "", "backendType", f.BackendType(), "backendPort", f.BackendPort().ValueOrZero(), "backendMTU", f.BackendMTU().ValueOrZero(),
 			"backendExtraConfig", f.BackendExtraConfig(), "resources", resources(f.Resources()), "extraArgs", f.ExtraArgs(),
 			"kubeNetworkPoliciesEnabled", f.KubeNetworkPoliciesEnabled())
+		b.addSet("KubeFlannelCNIConfig", "", "kubeNetworkPoliciesArgs", f.KubeNetworkPoliciesArgs(), "healthzPort", f.HealthzPort().ValueOrZero())
 	}
 	for _, m := range b.cfg.K8sInlineManifestConfigs() {
 		b.add("KubeInlineManifestConfig", m.Name(), "manifest", m.Contents())

@@ -19,6 +19,7 @@ func (b *builder) kubernetes() {
 	}
 	if p := b.cfg.K8sKubePrismConfig(); p != nil {
 		b.add("KubePrismConfig", "", "port", p.Port(), "tlsServerName", p.TLSServerName())
+		b.addSet("KubePrismConfig", "", "readinessCheck", p.ReadinessCheckEnabled())
 	}
 }
 
@@ -38,9 +39,36 @@ func (b *builder) kubelet() {
 	var providers map[string]any
 	if p := b.cfg.K8sCredentialProviderConfig(); p != nil {
 		providers = p.Configuration()
+		b.addSet("KubeCredentialProviderConfig", "", "configFiles", p.ConfigFiles())
 	}
 	b.add("KubeCredentialProviderConfig", "", "configuration", providers)
 	b.add("KubeStaticPodConfig", "", "pod", unordered(each(b.cfg.K8sStaticPodConfigs(), func(p config.K8sStaticPodConfig) *yaml.Node {
 		return nodeOf(p.Pod()) // the kubelet never sees the name of the document
 	})))
+}
+
+// workloadResources leaves out the reservation that applies without a document, so that the generated one changes nothing.
+func (b *builder) workloadResources() {
+	const kind = "WorkloadResourceConfig"
+
+	b.convert(kind)
+
+	resources := b.cfg.WorkloadResourceConfig()
+	if resources == nil {
+		return
+	}
+
+	if reserved := config.ResolveMemoryReserved(b.cfg); reserved != config.DefaultMemoryReserved(b.cfg.Machine().Type()).Value() {
+		b.add(kind, "", "reserved", object("memory", reserved))
+	}
+
+	addLimit := func(root string, limit config.MemoryLimit) {
+		if !limit.IsZero() {
+			b.add(kind, "", root, object("memory", object("limit", limit.String())))
+		}
+	}
+
+	addLimit("kubepods", resources.KubepodsMemoryLimit())
+	addLimit("taloscontainers", resources.TalosContainersMemoryLimit())
+	addLimit("virtualMachines", resources.VirtualMachinesMemoryLimit())
 }

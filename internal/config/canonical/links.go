@@ -124,6 +124,10 @@ func partsOf(document namedDocument) linkParts {
 		return linkParts{&d.MetaName, &d.CommonLinkConfig, nil}
 	case *network.WireguardConfigV1Alpha1:
 		return linkParts{&d.MetaName, &d.CommonLinkConfig, nil}
+	case *network.MacVLANConfigV1Alpha1:
+		return linkParts{&d.MetaName, &d.CommonLinkConfig, nil}
+	case *network.VXLANConfigV1Alpha1:
+		return linkParts{&d.MetaName, &d.CommonLinkConfig, nil}
 	case *network.VethConfigV1Alpha1:
 		return linkParts{new(d.MetaName), &d.CommonLinkConfig, nil} // Talos does not resolve this name
 	case *network.DHCPv4ConfigV1Alpha1:

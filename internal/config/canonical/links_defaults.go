@@ -44,6 +44,11 @@ func fillCommonDefaults(c *network.CommonLinkConfig) {
 	for i := range c.LinkRoutes {
 		fillRouteDefaults(&c.LinkRoutes[i])
 	}
+	for i, address := range c.LinkAddresses {
+		if address.Scope() == nethelpers.ScopeGlobal {
+			c.LinkAddresses[i].AddressScope = nil
+		}
+	}
 	c.LinkAddresses = lastOfEach(c.LinkAddresses, func(a network.AddressConfig) string { return a.AddressAddress.String() })
 	c.LinkRoutes = lastOfEach(c.LinkRoutes, func(r network.RouteConfig) string {
 		return fmt.Sprint(r.RouteTable, " ", r.RouteDestination.Prefix, " ", r.RouteGateway.Addr, " ", r.RouteMetric)

@@ -35,8 +35,10 @@ func (b *builder) machine() {
 		"logging", object("destinations", each(m.Logging().Destinations(), func(d config.LoggingDestination) *yaml.Node {
 			return object("endpoint", d.Endpoint(), "format", d.Format(), "extraTags", d.ExtraTags())
 		})),
-		"seccompProfiles", each(m.SeccompProfiles(), func(p config.SeccompProfile) *yaml.Node { return object("name", p.Name(), "value", p.Value()) }),
 	))
+	if m.Features().TrustdCheckExtKeyUsageEnabled() {
+		b.keep("machine.features.trustdCheckExtKeyUsage", true)
+	}
 }
 
 // cluster keeps the settings of the section cluster that have no document.
@@ -47,18 +49,10 @@ func (b *builder) cluster() {
 	if !b.isControlPlane() {
 		return
 	}
-	etcd := c.Etcd()
 	b.keep("cluster", object(
 		"externalCloudProvider", object("manifests", c.ExternalCloudProvider().ManifestURLs()),
 		"adminKubeconfig", object("certLifetime", c.AdminKubeconfig().CertLifetime()),
-		"etcd", object(
-			"ca", keyPair(etcd.CA(), "crt"), "extraArgs", arguments(etcd.ExtraArgs()),
-			"advertisedSubnets", etcd.AdvertisedSubnets(), "listenSubnets", etcd.ListenSubnets(),
-		),
 	))
-	if written := b.legacy.ClusterConfig.EtcdConfig; written != nil { // the default follows the version of Talos, and a pin does not
-		b.keep("cluster.etcd.image", written.ContainerImage)
-	}
 }
 
 func (b *builder) kernel() {
@@ -73,16 +67,20 @@ func (b *builder) kernel() {
 		b.add("KernelModuleConfig", name, "parameters", modules[name])
 	}
 	b.add("UdevRulesConfig", "", "rules", b.cfg.UdevRulesConfig().Rules())
-	if profile := b.cfg.SecurityProfileConfig(); profile != nil && profile.WorkloadIsolation() {
-		b.add("SecurityProfileConfig", "", "workloadIsolation", true)
+	if p := b.cfg.SecurityProfileConfig(); p != nil {
+		b.addSet("SecurityProfileConfig", "", "workloadIsolation", p.WorkloadIsolation(), "selinuxCategories", p.SELinuxCategories(),
+			"ignoreCtrlAltDelete", p.IgnoreCtrlAltDelete())
 	}
 	if trim := b.cfg.FilesystemTrimConfig(); trim != nil && trim.Interval() > 0 {
-		b.add("FilesystemTrimConfig", "", "interval", trim.Interval())
+		b.addSet("FilesystemTrimConfig", "", "interval", trim.Interval(), "chunkSize", trim.ChunkSize(), "minLength", trim.MinLength())
+		if trim.ChunkDelay() > 0 {
+			b.add("FilesystemTrimConfig", "", "chunkDelay", trim.ChunkDelay())
+		}
 	}
 }
 
 func (b *builder) runtime() {
-	b.convert("EnvironmentConfig", "CRIBaseRuntimeSpecConfig", "CRICustomizationConfig", "ImageCacheConfig")
+	b.convert("EnvironmentConfig", "CRIBaseRuntimeSpecConfig", "CRICustomizationConfig", "ImageCacheConfig", "SeccompProfileConfig")
 	variables := map[string]string{}
 	maps.Copy(variables, b.cfg.Machine().Env())
 	maps.Copy(variables, b.cfg.Environment().Variables()) // as in internal/pkg/environment
@@ -95,6 +93,9 @@ func (b *builder) runtime() {
 	b.add("CRICustomizationConfig", "", "content", each(fragments, config.CRICustomizationConfig.Content), fragmentNames, each(fragments, config.CRICustomizationConfig.Name))
 	if cache := b.cfg.ImageCacheConfig(); cache != nil && cache.LocalEnabled() {
 		b.add("ImageCacheConfig", "", "local", object("enabled", true))
+	}
+	for _, profile := range b.cfg.SeccompProfiles() {
+		b.add("SeccompProfileConfig", profile.Name(), "profile", profile.Value())
 	}
 }
 

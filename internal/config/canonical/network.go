@@ -30,6 +30,9 @@ func (b *builder) resolver() {
 	b.add("ResolverConfig", "", "hostDNS", object(
 		"enabled", enabled, "forwardKubeDNSToHost", enabled && dns.ForwardKubeDNSToHost(), "resolveMemberNames", enabled && dns.ResolveMemberNames(),
 	))
+	if enabled && dns.LogLevel() != "" {
+		b.add("ResolverConfig", "", "hostDNS", object("logLevel", dns.LogLevel()))
+	}
 	for _, host := range b.cfg.NetworkStaticHostConfig() {
 		b.add("StaticHostConfig", host.IP(), "hostnames", host.Aliases())
 	}
@@ -57,7 +60,7 @@ func (b *builder) kubeSpan() {
 	if k := b.cfg.NetworkKubeSpanConfig(); k != nil && k.Enabled() {
 		var filters *yaml.Node
 		if f := k.Filters(); f != nil {
-			filters = object("endpoints", f.Endpoints(), "excludeAdvertisedNetworks", f.ExcludeAdvertisedNetworks())
+			filters = object("endpoints", f.Endpoints(), "excludeAdvertisedNetworks", f.ExcludeAdvertisedNetworks(), "peerEndpoints", f.PeerEndpoints())
 		}
 		b.add("KubeSpanConfig", "", "enabled", true, "advertiseKubernetesNetworks", k.AdvertiseKubernetesNetworks(), "allowDownPeerBypass", !k.ForceRouting(),
 			"harvestExtraEndpoints", k.HarvestExtraEndpoints(), "mtu", k.MTU(), "filters", filters)

@@ -22,7 +22,7 @@ func (p Place) Overlaps(c Change) bool {
 // Kinds of documents since Talos 1.12, separated by spaces.
 const (
 	// AddressKinds have the addresses of a link.
-	AddressKinds = "LinkConfig BondConfig BridgeConfig VLANConfig DummyLinkConfig WireguardConfig VRFConfig VethConfig"
+	AddressKinds = "LinkConfig BondConfig BridgeConfig VLANConfig DummyLinkConfig WireguardConfig VRFConfig VethConfig MacVLANConfig VXLANConfig"
 	// LinkKinds together replace machine.network.interfaces.
 	LinkKinds = AddressKinds + " LinkAliasConfig DHCPv4Config DHCPv6Config Layer2VIPConfig HCloudVIPConfig"
 )
@@ -39,7 +39,7 @@ var legacyKeys = map[string]string{
 	"machine.install.disk":                   "UnattendedInstallConfig.provisioning.diskSelector", "machine.install.diskSelector": "UnattendedInstallConfig.provisioning.diskSelector!",
 	"machine.install.wipe": "UnattendedInstallConfig.provisioning.wipe", "machine.install.image": "UnattendedInstallConfig.installer.image",
 	"machine.install.extraKernelArgs": "=", "machine.install.grubUseUKICmdline": "=", "machine.install.legacyBIOSSupport": "=",
-	"machine.disks": "= ExistingVolumeConfig!",
+	"machine.disks": "= ExistingVolumeConfig!", "machine.seccompProfiles": "SeccompProfileConfig!",
 
 	"machine.registries.mirrors.*": "RegistryMirrorConfig[*]", "machine.registries.mirrors.*.overridePath": "RegistryMirrorConfig[*].endpoints",
 	"machine.registries.config.*.auth": "RegistryAuthConfig[*]", "machine.registries.config.*.tls": "RegistryTLSConfig[*]",
@@ -86,6 +86,10 @@ var legacyKeys = map[string]string{
 	"cluster.aggregatorCA.crt": "KubeAggregatorCAConfig.issuingCA.cert KubeAggregatorCAConfig.acceptedCAs", "cluster.aggregatorCA": "KubeAggregatorCAConfig.issuingCA",
 	"cluster.serviceAccount":            "KubeServiceAccountConfig.issuer.privateKey!",
 	"cluster.secretboxEncryptionSecret": "KubeEtcdEncryptionConfig.config", "cluster.aescbcEncryptionSecret": "KubeEtcdEncryptionConfig.config",
+
+	"cluster.etcd": "EtcdMemberConfig", "cluster.etcd.subnet": "EtcdMemberConfig.advertisedSubnets EtcdMemberConfig.listenSubnets",
+	"cluster.etcd.advertisedSubnets": "EtcdMemberConfig.advertisedSubnets EtcdMemberConfig.listenSubnets",
+	"cluster.etcd.ca.crt":            "EtcdCAConfig.issuingCA.cert EtcdCAConfig.acceptedCAs", "cluster.etcd.ca": "EtcdCAConfig.issuingCA",
 }
 
 // LegacyKeys returns the keys of the legacy document whose settings have another place. "*" stands for any name.
@@ -144,7 +148,7 @@ func parsePlace(text string) Place {
 func SameSection(a, b string) bool {
 	return slices.ContainsFunc([]string{
 		LinkKinds, "UnattendedInstallConfig", "KubeExternalManifestConfig", "KubeStaticPodConfig", "DiscoveryServiceConfig", "CRICustomizationConfig",
-		"TimeSyncConfig", "HostnameConfig", "KubeProxyConfig",
+		"TimeSyncConfig", "HostnameConfig", "KubeProxyConfig", "EtcdMemberConfig",
 	}, func(section string) bool {
 		kinds := strings.Fields(section)
 		return slices.Contains(kinds, a) && slices.Contains(kinds, b)

@@ -33,6 +33,7 @@ func Sections() []Section {
 		{"cluster.scheduler", []string{"KubeSchedulerConfig"}},
 		{"cluster.ca", []string{"KubeAPIServerCAConfig"}},
 		{"cluster.secretboxEncryptionSecret", []string{"KubeEtcdEncryptionConfig"}},
+		{"cluster.etcd", []string{"EtcdMemberConfig", "EtcdCAConfig"}},
 	}
 }
 

@@ -138,6 +138,11 @@ func clusterConflicts() []Conflict {
 		{Key: "cluster.serviceAccount", Kind: "KubeServiceAccountConfig", ControlPlane: true, Proven: move("", as), Note: fromBundle, Secret: true},
 		{Key: "cluster.secretboxEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Proven: move("", as), Note: fromBundle, Secret: true},
 		{Key: "cluster.aescbcEncryptionSecret", Kind: "KubeEtcdEncryptionConfig", ControlPlane: true, Proven: move("", as), Note: olderKey, Secret: true},
+		{
+			Key: "cluster.etcd", Kind: "EtcdMemberConfig", ControlPlane: true, Note: "instead of subnet, use advertisedSubnets",
+			Moves: same("image", "extraArgs", "advertisedSubnets", "listenSubnets"),
+		},
+		{Key: "cluster.etcd", Kind: "EtcdCAConfig", ControlPlane: true, Proven: move("ca", as), Note: "remove ca: the secrets bundle has this value", Secret: true},
 	}
 }
 

@@ -95,6 +95,9 @@ func TestTheTableHasEveryConflictOfTalosAndNoOther(t *testing.T) {
 	rows := patches.Conflicts()
 	used := make([]bool, len(rows))
 	for kind, want := range refusalsInSource(t) {
+		if kind == "SeccompProfileConfig" || kind == "KubeAuthenticationWebhookConfig" {
+			continue // they stand beside their sections, and only refuse the same profile or flag twice
+		}
 		var messages []string
 		for _, content := range append(contents[kind], "") {
 			provider, err := configloader.NewFromBytes([]byte("apiVersion: v1alpha1\nkind: " + kind + "\n" + content))

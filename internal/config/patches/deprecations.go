@@ -39,6 +39,7 @@ func Deprecations() []Conflict {
 		{Key: "machine.kernel.modules", Kind: "KernelModuleConfig", Moves: move("", each())},
 		{Key: Files, Kind: "CRICustomizationConfig", Moves: move("", cri), Note: "for the customization of containerd"},
 		{Key: Files, Kind: "EtcFileConfig", Moves: move("", etc), Note: "for an overwritten file in /etc that Talos does not manage; other files stay"},
+		{Key: "machine.seccompProfiles", Kind: "SeccompProfileConfig", Moves: move("", each(all(same("name"), move("value", as, "profile"))...))},
 		{Key: "machine.pods", Kind: "KubeStaticPodConfig", Moves: move("", pods)},
 		{Key: "machine.network.extraHostEntries", Kind: "StaticHostConfig", Moves: move("", each(all(move("ip", as, "name"), move("aliases", as, "hostnames"))...))},
 		{Key: "machine.registries.mirrors", Kind: "RegistryMirrorConfig", Moves: move("", each(all(

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	stdx509 "crypto/x509"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
@@ -223,12 +224,12 @@ func (b *Bundle) Begin(names []string, now time.Time) (*Bundle, error) {
 	if err := CheckNames(names); err != nil {
 		return nil, err
 	}
-	var options []secrets.Option
+	contract, options := b.keyTypes()
 	if !slices.Contains(names, ServiceAccountKey) { // an RSA key takes seconds
 		options = append(options, secrets.WithECDSAServiceAccountKey())
 	}
 	// The clock of a node may be behind ours, and it would refuse a CA that is not valid yet.
-	fresh, err := secrets.NewBundle(secrets.NewFixedClock(now.Add(-time.Hour)), config.TalosVersionCurrent, options...)
+	fresh, err := secrets.NewBundle(secrets.NewFixedClock(now.Add(-time.Hour)), contract, options...)
 	if err != nil {
 		return nil, fmt.Errorf("generate secrets: %w", err)
 	}
@@ -240,6 +241,21 @@ func (b *Bundle) Begin(names []string, now time.Time) (*Bundle, error) {
 	}
 	next.swap(true)
 	return next, nil
+}
+
+// keyTypes returns what makes new CAs of the kind that the cluster has. Its nodes may be too old for the default of Talos 1.15,
+// and a post-quantum CA must not become a classical one.
+func (b *Bundle) keyTypes() (*config.VersionContract, []secrets.Option) {
+	ca, err := b.Certs.OS.GetCert()
+
+	switch {
+	case err == nil && secrets.IsPQC(ca):
+		return config.TalosVersionCurrent, []secrets.Option{secrets.WithPQC(secrets.PKITalos)}
+	case err == nil && ca.PublicKeyAlgorithm == stdx509.ECDSA:
+		return config.TalosVersionCurrent, nil
+	}
+
+	return config.TalosVersion1_14, nil
 }
 
 // KeepingPods returns the bundle with an unfinished rotation that restarts no pods.

@@ -104,6 +104,7 @@ var (
 		unchanged, func(m *machine, _ *Consent) { m.VolumesErr = errSilent },
 		with(state), with(state, dataOnA), with(state, dataOnB), with(state, varOnB, dataOnB),
 		with(usedState, usedVar, directory), with(usedState, sealed),
+		onFutureTalos(talos.Running{Err: errSilent}), onFutureTalos(talos.Running{Role: "controlplane"}),
 		func(m *machine, c *Consent) {
 			with(state, partitionOnC)(m, c)
 			m.Mirror = talos.Disk{DevPath: "/dev/md127", Members: []string{"/dev/sda", "/dev/sdc"}}
@@ -127,6 +128,15 @@ func controlPlane(etcd observation.Etcd) func(*machine, *Consent) {
 func with(volumes ...talos.Volume) func(*machine, *Consent) {
 	return func(m *machine, _ *Consent) {
 		m.Volumes, m.SystemDisk, m.Running.Version = volumes, "/dev/sda", "v1.14.1"
+	}
+}
+
+const futureTalos = "v1.99.0"
+
+func onFutureTalos(running talos.Running) func(*machine, *Consent) {
+	return func(m *machine, c *Consent) {
+		with(usedState, usedVar, directory)(m, c)
+		m.Running.Version, m.Running.Role, m.Running.Err = futureTalos, running.Role, running.Err
 	}
 }
 
@@ -156,6 +166,7 @@ func breach(m *machine, a Action, c Consent) string {
 	manual := errors.Is(m.BMCErr, observation.ErrNoBMC)
 	inEtcd := m.Role == observation.ControlPlane && m.Etcd.Member != observation.No && (m.System != observation.Maintenance || removal && m.Etcd.Member == observation.Yes)
 	spare := m.Etcd.Member == observation.Yes && m.Etcd.Findings == nil
+	isUntested := m.System == observation.Configured && m.Running.Version == futureTalos
 	losesData := has(dataOnA) && is(Reinstall|Configure) || (has(directory) && is(Reinstall|Configure) || has(sealed) && a == Reinstall) ||
 		a == Remove && m.System == observation.Configured && (has(directory) || has(sealed)) || a == Remove && m.System == observation.Configured && (has(dataOnA) || has(dataOnB) && has(varOnB))
 	for _, invariant := range []struct {
@@ -191,6 +202,8 @@ func breach(m *machine, a Action, c Consent) string {
 		{"I14: it is unknown where etcd has its data", a == Restore && (m.System != observation.Configured || !has(usedVar) && !has(varOnB))},
 		{"I16: a reset is continued as a wipe", a == Remove && m.Known.Hold != nil && m.Known.Hold.ToMaintenance && !c.Dead},
 		{"I12: the mirror would wait for a disk forever", has(partitionOnC) && is(Reinstall|Configure)},
+		{"I12: an untested Talos is not fully read", isUntested && m.Running.Err != nil && is(Reinstall|Remove|Reset|WipeData|Restore)},
+		{"I12: an untested Talos could not be proven empty", isUntested && m.Running.Role == "controlplane" && a == Restore},
 		{"I16: an old system volume stays", has(varOnB) && is(Reinstall|Sweep|Configure) && !c.OtherDisks},
 	} {
 		if invariant.broken {

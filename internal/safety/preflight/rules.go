@@ -59,6 +59,7 @@ var rules = []struct {
 	{Reboot, CodeEtcd, etcdNeedsItSince},
 	{removes, CodeEtcdTwo, leavesOneCopy},
 	{Bootstrap, CodeEtcd, etcdMayExist},
+	{Reinstall | removes | WipeData | Restore, CodeUnreachable, untestedAndUnread},
 
 	{Reinstall | removes | WipeData | Restore, CodeVolumes, volumesUnread},
 	{Restore, CodeVolumes, etcdNotWipeable},

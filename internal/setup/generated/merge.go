@@ -1,13 +1,12 @@
 package generated
 
 import (
-	"bytes"
 	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/pmezard/go-difflib/difflib"
+	"github.com/aymanbagabas/go-udiff"
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
@@ -116,15 +115,12 @@ func (f File) AddedEntries(present, generated reach.Allowed) reach.Allowed {
 }
 
 // Diff returns how the settings of a new text differ from the file's, as a unified diff without the secrets.
-func (f File) Diff(text []byte, secrets []string) (string, error) {
-	lines := func(text []byte) []string {
-		return difflib.SplitLines(string(bytes.TrimSuffix(withoutHeader(text), []byte("\n"))))
-	}
-	diff, err := difflib.GetUnifiedDiffString(difflib.UnifiedDiff{A: lines(f.Text), B: lines(text), FromFile: f.Path, ToFile: f.Path, Context: 3})
+func (f File) Diff(text []byte, secrets []string) string {
+	diff := udiff.Unified(f.Path, f.Path, string(withoutHeader(f.Text)), string(withoutHeader(text)))
 	for _, secret := range slices.Backward(slices.Sorted(slices.Values(secrets))) { // one may begin with another
 		if secret != "" {
 			diff = strings.ReplaceAll(diff, secret, "[hidden]")
 		}
 	}
-	return diff, err
+	return diff
 }

@@ -194,8 +194,8 @@ func (a *attempt) keepStuck(f *file, result patches.Migrated) {
 // migrated returns a node as the inventory has it after the attempt.
 func (a *attempt) migrated(n *node) inventory.Node {
 	next := n.Node
-	if patches.FormOf(n.VersionContract) == patches.Legacy {
-		next.VersionContract = Contract
+	if minorOf(n.VersionContract) < minorOf(a.contract) {
+		next.VersionContract = a.contract
 	}
 	var sections []string
 	for _, s := range legacy.Sections() {
@@ -246,7 +246,7 @@ func (a *attempt) compare(n *node) outcome {
 			o.obstacles = append(o.obstacles, obstacle{node: n, section: patches.SectionAt(c.Kind, c.Path), setting: a.nameOf(c)})
 		}
 	}
-	o.rejected = slices.DeleteFunc(findRejectedKinds(config), func(kind string) bool {
+	o.rejected = slices.DeleteFunc(findRejectedKinds(config, n.TalosVersion), func(kind string) bool {
 		return slices.Contains(n.rejected, kind) || n.awaitsDisk() && kind == installKind
 	})
 	o.obstacles = append(o.obstacles, findRejections(o)...)

@@ -32,6 +32,8 @@ type cluster struct {
 	Options
 	source machineconfig.Source
 	top    string // of the repository
+	// contract is the version contract that the nodes get.
+	contract string
 	// nodes end with the made-up ones.
 	nodes []*node
 	files []*file
@@ -102,6 +104,7 @@ func readCluster(ctx context.Context, o Options) (*cluster, error) {
 	if err := c.checkNodes(); err != nil {
 		return nil, err
 	}
+	c.contract = c.chooseContract()
 	err := c.forEach(ctx, c.nodes, func(_ int, n *node) error { return c.readNode(n) })
 	if err != nil {
 		return nil, err
@@ -194,7 +197,7 @@ func (c *cluster) readNode(n *node) error {
 	if n.form, err = canonical.Of(config.Data(), canonical.Hardware{}); err != nil {
 		return fmt.Errorf("read the machine config of %s: %w", n.ID(), err)
 	}
-	n.config, n.findings, n.rejected = config, findings, findRejectedKinds(config)
+	n.config, n.findings, n.rejected = config, findings, findRejectedKinds(config, n.TalosVersion)
 	n.legacy = cmp.Or(legacyRoots(config.Data())...)
 	return nil
 }

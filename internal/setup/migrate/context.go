@@ -14,7 +14,7 @@ import (
 
 // migrationOf returns how to rewrite a file, with what only the configs of its readers show.
 func (a *attempt) migrationOf(f *file, manifests map[string]string) patches.Migration {
-	m := patches.Migration{Template: f.Template, Keep: a.kept.kinds(), Manifests: manifests}
+	m := patches.Migration{Template: f.Template, Keep: a.listUnmovedKinds(), Manifests: manifests}
 	for _, n := range f.readers {
 		isForAnyRole := slices.ContainsFunc(n.slots, func(s *slot) bool { return s.anyRole && slices.Contains(s.files, f) })
 		m.Split = m.Split || n.isWorker() || isForAnyRole

@@ -47,11 +47,11 @@ func (a *attempt) inspectFixed(f *file, unreadable error) error {
 	if f.fixed == "" {
 		f.fixed = unreadable.Error()
 	}
-	result, _ := patches.Migration{Keep: a.kept.kinds()}.Apply(string(f.Filled)) // if that fails, the comparison finds its keys
+	result, _ := patches.Migration{Keep: a.listUnmovedKinds()}.Apply(string(f.Filled)) // if that fails, the comparison finds its keys
 	a.keepStuck(f, result)
 	for _, root := range legacyRoots(f.Filled) {
 		for _, row := range patches.Conflicts() {
-			if valueAt(root, row.Path()...) == nil || a.kept.has(row.Kind) {
+			if valueAt(root, row.Path()...) == nil || a.kept.has(row.Kind) || a.isTooNew(row.Kind) {
 				continue
 			}
 			r := patches.ToDocuments(root, []string{row.Key}, func(string, []string, *yaml.Node) bool { return true })
@@ -91,7 +91,7 @@ func (a *attempt) remedy(f *file, root *yaml.Node, keys []string) string {
 // optionalReplacements returns a note for each patch that cannot be rewritten, and has keys that are merely deprecated.
 func (a *attempt) optionalReplacements() (notes []string) {
 	for _, f := range a.files {
-		keep := a.kept.kinds()
+		keep := a.listUnmovedKinds()
 		for _, row := range patches.Conflicts() {
 			keep = append(keep, row.Kind)
 		}

@@ -38,6 +38,8 @@ func (e edit) document(content *yaml.Node) string {
 var newDefaults = map[string]string{
 	"SecurityProfileConfig":               "workload isolation, with which the kubelet cannot use in-tree iSCSI volumes",
 	"FilesystemTrimConfig":                "a weekly trim of the file systems",
+	"DiskSMARTConfig":                     "the collection of SMART data from the disks",
+	"KubePrismConfig.readinessCheck":      "KubePrism's check of /readyz, which needs anonymous access to that endpoint",
 	"VolumeConfig.mount":                  "secure mount options for /var",
 	"KubeAPIServerConfig.startupProbes":   "probes of the API server, which need the default of " + authenticationKind,
 	authenticationKind + ".configuration": "anonymous access to the API server's health endpoints",
@@ -56,7 +58,7 @@ var replaced = map[string][]string{
 }
 
 const (
-	earlyHeading = "# Contract " + Contract + " generates other defaults than this cluster had. These documents keep the old behaviour.\n"
+	earlyHeading = "# Contract %s generates other defaults than this cluster had. These documents keep the old behaviour.\n"
 	lateHeading  = "# v1alpha1 implied these values, or merged them from several patches. Documents do not, so they are written out.\n"
 )
 

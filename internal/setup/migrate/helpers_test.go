@@ -99,12 +99,15 @@ func (s site) configs() map[string][]byte {
 	all := map[string][]byte{}
 	for _, n := range s.nodes() {
 		c, _, err := machineconfig.Source{Inventory: s.path("nodes")}.Render(n)
-		if err == nil {
-			_, err = must(configloader.NewFromBytes(c.Data())).ValidateAsClient(metal{})
-		}
 		if err != nil {
 			s.t.Fatal(err)
 		}
+
+		_, err = must(configloader.NewFromBytes(c.Data())).ValidateAsClient(metal{})
+		if err != nil && machineconfig.RefusesWith(n.TalosVersion, err) {
+			s.t.Fatal(err)
+		}
+
 		all[n.ID()] = c.Data()
 	}
 	return all
@@ -155,7 +158,7 @@ func (s site) migrateFrom(before map[string][]byte, announced ...string) *migrat
 		}
 	}
 	for _, n := range s.nodes() {
-		if n.Cluster == "k8s" && n.VersionContract != "v1.14" {
+		if n.Cluster == "k8s" && n.VersionContract != machineconfig.ContractOf(n.TalosVersion) {
 			s.t.Errorf("%s has the contract %s", n.Name, n.VersionContract)
 		}
 	}

@@ -69,11 +69,8 @@ type newFile struct {
 	from *file
 }
 
-// The names of the new patches, after the prefix that orders them.
-const (
-	contractName = "contract-" + Contract + ".yaml"
-	lastPrefix   = "zz-"
-)
+// lastPrefix puts a new patch after those of the operator.
+const lastPrefix = "zz-"
 
 var ourName = regexp.MustCompile(`^0+-+(contract|from)-`)
 

@@ -1,4 +1,4 @@
-// Package migrate rewrites a cluster's patches for the documents of Talos 1.14, and proves that every node's config keeps
+// Package migrate rewrites a cluster's patches for the documents of its Talos, 1.14 or newer, and proves that every node's config keeps
 // its meaning.
 //
 // An attempt moves the keys of each patch, and switches off what the new contract generates differently. It then renders
@@ -13,12 +13,8 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/inventory"
 )
-
-// Contract is the version contract with the documents.
-const Contract = string(patches.Documents)
 
 // ErrRefused means that the cluster cannot be migrated as it is. No file has changed.
 var ErrRefused = errors.New("no file was changed")

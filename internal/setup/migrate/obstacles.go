@@ -75,7 +75,7 @@ func findRejections(o outcome) (found []obstacle) {
 }
 
 // findRejectedKinds validates each document by itself, and beside the v1alpha1 document.
-func findRejectedKinds(c machineconfig.Config) (kinds []string) {
+func findRejectedKinds(c machineconfig.Config, talosVersion string) (kinds []string) {
 	provider, err := configloader.NewFromBytes(c.Data())
 	if err != nil || provider.RawV1Alpha1() == nil {
 		return nil
@@ -88,7 +88,7 @@ func findRejectedKinds(c machineconfig.Config) (kinds []string) {
 		if v, conflicts := d.(container.V1Alpha1ConflictValidator); conflicts {
 			errConflict = v.V1Alpha1ConflictValidate(provider.RawV1Alpha1())
 		}
-		if errOwn != nil || errConflict != nil {
+		if machineconfig.RefusesWith(talosVersion, errOwn) || errConflict != nil {
 			kinds = append(kinds, d.Kind())
 		}
 	}

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"fmt"
 	"maps"
 	"path/filepath"
 	"regexp"
@@ -41,10 +42,11 @@ func (a *attempt) place(all gaps, early bool) bool {
 			documents[folder] = joinDocument(documents[folder], g.edits)
 		}
 	}
+	contractName := "contract-" + a.contract + ".yaml"
 	for _, folder := range slices.Sorted(maps.Keys(documents)) {
 		path, heading := filepath.Join(folder, lastPrefix+contractName), lateHeading
 		if early {
-			path, heading = filepath.Join(folder, firstPrefix(folder)+contractName), earlyHeading
+			path, heading = filepath.Join(folder, firstPrefix(folder)+contractName), fmt.Sprintf(earlyHeading, a.contract)
 		}
 		for _, edits := range documents[folder] {
 			comment := ""

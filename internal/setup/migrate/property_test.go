@@ -127,7 +127,8 @@ func TestEachSettingMovesUnlessItHasNoEquivalent(t *testing.T) {
 			}
 			for id, config := range site.configs() {
 				legacy, _, _ := bytes.Cut(config, []byte("\n---"))
-				if keys := patches.Keys(rootOf(legacy), func(patches.Conflict) bool { return true }); s.stays == "" && len(keys) > 0 {
+				hasDocument := func(c patches.Conflict) bool { return c.Key != "cluster.etcd" } // in Talos 1.14
+				if keys := patches.Keys(rootOf(legacy), hasDocument); s.stays == "" && len(keys) > 0 {
 					t.Errorf("%s still has %q", id, keys)
 				}
 			}

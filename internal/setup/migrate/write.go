@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pmezard/go-difflib/difflib"
+	"github.com/aymanbagabas/go-udiff"
 
 	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/input"
@@ -43,7 +43,7 @@ type File struct {
 }
 
 func (a *attempt) plan(ctx context.Context) (*Plan, error) {
-	p := &Plan{Cluster: a.Cluster, VersionContract: Contract, Nodes: len(a.realNodes()), Files: []File{}, Defaults: a.defaults, result: a}
+	p := &Plan{Cluster: a.Cluster, VersionContract: a.contract, Nodes: len(a.realNodes()), Files: []File{}, Defaults: a.defaults, result: a}
 	for _, path := range slices.Sorted(maps.Keys(a.added)) {
 		f := a.added[path]
 		if err := p.addFile(ctx, File{Path: path, Action: Create}, f.from, "", string(f.Text)); err != nil {
@@ -207,16 +207,13 @@ func kindsOf(text string) (kinds []string) {
 }
 
 func unified(path, before, after string, surrounding int) string {
-	linesOf := func(text string) (name string, lines []string) {
+	nameOf := func(text string) string {
 		if text == "" {
-			return os.DevNull, nil
+			return os.DevNull
 		}
-		return path, difflib.SplitLines(strings.TrimSuffix(text, "\n"))
+		return path
 	}
-	diff := difflib.UnifiedDiff{Context: surrounding}
-	diff.FromFile, diff.A = linesOf(before)
-	diff.ToFile, diff.B = linesOf(after)
-	text, _ := difflib.GetUnifiedDiffString(diff) // it writes to memory
+	text, _ := udiff.ToUnified(nameOf(before), nameOf(after), before, udiff.Lines(before, after), surrounding) // the edits are of that text
 	return text
 }
 

@@ -25,7 +25,7 @@ type Etcd struct {
 }
 
 // PatchesDate is when the latest patches of Talos were looked up.
-const PatchesDate = "2026-12-21"
+const PatchesDate = "2027-01-09"
 
 // talosMinors end with the version of the Talos library in go.mod.
 var talosMinors = []TalosMinor{
@@ -53,14 +53,14 @@ var talosMinors = []TalosMinor{
 		},
 	},
 	{
-		Minor: 13, LatestPatch: 12, DefaultKubernetes: "1.36.3", Etcd: Etcd{Bundled: 6, Newest: 6},
+		Minor: 13, LatestPatch: 14, DefaultKubernetes: "1.36.3", Etcd: Etcd{Bundled: 6, Newest: 6},
 		NewKinds: []string{
 			"BlackholeRouteConfig", "EnvironmentConfig", "ExternalVolumeConfig", "ImageVerificationConfig", "KubeSpanConfig",
 			"RoutingRuleConfig", "TCPProbeConfig", "VRFConfig",
 		},
 	},
 	{
-		Minor: 14, LatestPatch: 5, DefaultKubernetes: "1.37.0", Etcd: Etcd{Bundled: 7, Oldest: 6},
+		Minor: 14, LatestPatch: 9, DefaultKubernetes: "1.37.0", Etcd: Etcd{Bundled: 7, Oldest: 6},
 		NewKinds: []string{
 			"BGPInstanceConfig", "CRIBaseRuntimeSpecConfig", "CRICustomizationConfig", "ContainerConfig", "DiscoveryIdentityConfig",
 			"DiscoveryServiceConfig", "EtcFileConfig", "FilesystemScrubConfig", "FilesystemTrimConfig", "HTTPProbeConfig",
@@ -74,12 +74,22 @@ var talosMinors = []TalosMinor{
 			"SysfsConfig", "UdevRulesConfig", "UnattendedInstallConfig", "VethConfig",
 		},
 	},
+	{
+		Minor: 15, LatestPatch: 0, DefaultKubernetes: "1.38.0", Etcd: Etcd{Bundled: 7, Oldest: 6},
+		NewKinds: []string{
+			"CPUPartitionConfig", "CPUScalingConfig", "ContentLibraryConfig", "DiskSMARTConfig", "EtcdCAConfig", "EtcdMemberConfig",
+			"InlineDataVolumeConfig", "KubeAuthenticationWebhookConfig", "MacVLANConfig", "NetworkLinkIngressConfig",
+			"SeccompProfileConfig", "StaticEndpointsConfig", "StoragePoolConfig", "VXLANConfig", "VirtualMachineConfig",
+			"VirtualMachineProfileConfig", "WorkloadResourceConfig",
+		},
+	},
 }
 
 // kubernetesPatches are the latest releases on 2026-12-23. They end with the newest minor version that a known Talos runs.
 var kubernetesPatches = []Number{
 	{Major: 1, Minor: 30, Patch: 14}, {Major: 1, Minor: 31, Patch: 14}, {Major: 1, Minor: 32, Patch: 13}, {Major: 1, Minor: 33, Patch: 13},
 	{Major: 1, Minor: 34, Patch: 13}, {Major: 1, Minor: 35, Patch: 12}, {Major: 1, Minor: 36, Patch: 8}, {Major: 1, Minor: 37, Patch: 4},
+	{Major: 1, Minor: 38, Patch: 0},
 }
 
 // ListTalosMinors returns the known versions, oldest first.

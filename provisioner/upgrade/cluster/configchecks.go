@@ -60,9 +60,12 @@ func (c *nodeConfigs) needsUpgrade(name, talosVersion string, running machinecon
 }
 
 // upgradeFirst stands for the errors of a config that needsUpgrade. Their hints would have the commit reverted.
-func upgradeFirst(cluster, name, talosVersion string) upgrade.Finding {
+func (c *nodeConfigs) upgradeFirst(name, talosVersion string) upgrade.Finding {
 	f := upgrade.Find(upgrade.CodeConfigInvalid, name, "its new machine config needs the inventory's talosVersion, and it still runs Talos %s", talosVersion)
-	f.Hint = "first run " + advice.Upgrade.Of(cluster).With("--stops").Inline() + ", and then repeat this command"
+	f.Hint = "first run " + advice.Upgrade.Of(c.u.live.Name).With("--stops").Inline() + ", and then repeat this command"
+	if c.upgradeIsOpen { // the change may be what that upgrade needs
+		f.Hint = "an upgrade is unfinished: write the change in a form that Talos " + talosVersion + " knows too, such as `ntp` for a time server, or leave it out for now"
+	}
 	return f
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/internal/config/scheduling"
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
@@ -39,6 +40,8 @@ type nodeConfigs struct {
 	previous sync.Map
 	// consent has the breaking changes that were accepted when it was planned.
 	consent consent
+	// upgradeIsOpen means that an upgrade of Talos was begun and has not ended.
+	upgradeIsOpen bool
 }
 
 func (u *Upgrade) source(folder string) machineconfig.Source {
@@ -52,6 +55,7 @@ func (u *Upgrade) newConfigs(ctx context.Context) (*nodeConfigs, error) {
 	}
 	stored, err := u.live.Registry().Find(u.live.Name)
 	c := &nodeConfigs{u: u, wanted: map[string]func() (machineconfig.Config, error){}, undone: stored.RolledBack, consent: consent}
+	c.upgradeIsOpen = slices.ContainsFunc(stored.Open, func(j record.OpenJob) bool { return j.Kind == rollout.Of(upgrade.SoftwareTalos).Name })
 	c.peers = sync.OnceValue(c.readPeers)
 	c.unread = sync.OnceValue(func() map[string]inventory.Finding { return u.source(u.Inventory).Unread(u.live.Nodes()) })
 	for _, n := range u.live.Nodes() {
@@ -128,7 +132,7 @@ func (c *nodeConfigs) Drift(ctx context.Context, name, host, talosVersion string
 		return find(upgrade.CodeConfigUndone, "it rolled back the same config in an earlier rollout")
 	}
 	if c.needsUpgrade(name, talosVersion, found.Active) {
-		d.Findings = []upgrade.Finding{upgradeFirst(c.u.live.Name, name, talosVersion)}
+		d.Findings = []upgrade.Finding{c.upgradeFirst(name, talosVersion)}
 		return d
 	}
 	if err := c.u.checkEndpoint(ctx, found); err != nil {

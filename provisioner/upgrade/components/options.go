@@ -14,7 +14,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-//go:generate go run -C ../../../tools/kubeoptions . -first 30 -last 37 -o ../../provisioner/upgrade/components/removed.txt
+//go:generate go run -C ../../../tools/kubeoptions . -first 30 -last 38 -o ../../provisioner/upgrade/components/removed.txt
 //go:embed removed.txt
 var removedText string
 

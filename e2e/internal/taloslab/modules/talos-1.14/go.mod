@@ -13,7 +13,7 @@ replace (
 	golang.zx2c4.com/wireguard/wgctrl => github.com/siderolabs/wgctrl-go v0.0.0-20251029173431-c4fd5f6a4e72
 )
 
-// As in the product's go.mod, which says why.
+// Talos requires v1.16.3, which not every module proxy serves.
 replace github.com/cosi-project/runtime => github.com/cosi-project/runtime v1.16.2
 
 tool (

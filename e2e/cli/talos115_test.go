@@ -1,0 +1,58 @@
+package cli_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/cluster/diagnosis"
+	"github.com/talos-provision/provision/provisioner/upgrade"
+)
+
+// Talos 1.15 lists no etcd service before its bootstrap.
+const talos115 = "v1.15.0"
+
+func TestANewClusterOfTalos115IsBootstrappedOnce(t *testing.T) {
+	t.Parallel()
+
+	clusters := []fleet.Cluster{{Name: "prod", ControlPlanes: 3, Workers: 1}}
+	s := upgradeSite{t, startFleet(t, fleet.Config{Clusters: clusters, MachineConfigs: true, TalosVersion: talos115})}
+
+	s.provision("install", "--yes").says(t, exitDone)
+
+	if got := s.Clusters()[0]; got.Bootstraps != 1 || len(got.Members) != 3 {
+		t.Errorf("the cluster is %+v", got)
+	}
+}
+
+func TestAClusterOfTalos115IsRestored(t *testing.T) {
+	t.Parallel()
+
+	s := newRestoreSite(t, fleet.Config{TalosVersion: talos115})
+	s.loseData("node-02", "node-03")
+
+	s.restore("--yes").says(t, exitDone)
+	s.isRestored("backed up", 1, threePlanes...)
+}
+
+func TestTheStepsForANodeThatGetsNoTimeAfterItsUpgradeEndAtReady(t *testing.T) {
+	t.Parallel()
+	needs.E2E(t, "waits until an upgrade gives a node up")
+
+	s := newRenderedSite(t, fleet.Config{Clusters: oneAndTwoWorkers, TalosVersion: "v1.13.9", Adjust: func(m *fleet.Machine) { m.Faults.NoNTS = true }}, "v1.35.0", "")
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosVersion: v1.13.9", "talosVersion: v1.14.1")
+
+	if codes := s.plannedCodes("--no-drain", "--running-kubernetes", "v1.35.0"); !slices.Contains(codes, upgrade.CodeConfigWarning) {
+		t.Errorf("the plan does not mention NTS: %v", codes)
+	}
+
+	s.upgradeTo("v1.14.1", "--canary", "node-02", "--yes").says(t, exitFailed)
+	s.provision("cluster", "health", "-o", "json").says(t, exitFailed, string(diagnosis.NoTimeSync))
+
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosVersion:", "ntp: 10.0.0.1\ntalosVersion:")
+	s.provision("config", "apply", "--no-drain", "--yes").says(t, exitDone)
+
+	s.provision("resume", "--yes").says(t, exitDone)
+	s.allRun("v1.14.1")
+}

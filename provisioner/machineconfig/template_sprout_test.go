@@ -1,0 +1,31 @@
+package machineconfig
+
+import "testing"
+
+func TestATemplateOfTopfHasTheNamesAndTheOrderOfSprout(t *testing.T) {
+	t.Parallel()
+
+	for text, want := range map[string]string{
+		`{{ "a" | base64Encode }} {{ "YQ==" | base64Decode | toUpper }} {{ .data.zones | toJSON }} {{ "7" | toInt }}`: `YQ== A ["x","y"] 7`,
+		`a:{{ get "net" .data | omit "dns" | toYAML | nindent 2 }}`:                                                   "a:\n  vlan: 7",
+		`{{ .data | hasKey "mtu" }} {{ .data | pick "mtu" }} {{ .data.zones | append "z" | without "x" }}`:            "true map[mtu:9000] [y z]",
+		`{{ .ip | regexSplit "[.]" 2 }} {{ .name | regexReplaceAll "^n" "w" }} {{ regexReplaceAll "^n" "w" .name }}`:  "[10 20.0.11] w1 w1",
+		`{{ dig "net" "vlan" .data | default 1 }} {{ dig "x" "y" .data | default 1 }} {{ .data | dig "mtu" }}`:        "7 1 9000",
+		// An older topf has sprig.
+		`{{ get .data "mtu" }} {{ regexReplaceAll "^n" .name "w" }} {{ dig "net" "x" 1 .data }}`: "9000 w1 1",
+	} {
+		if out, err := fill("x.yaml.tpl", []byte(text), nodeWithData()); err != nil || string(out) != want {
+			t.Errorf("%s\ngives %q, %v; want %q", text, out, err, want)
+		}
+	}
+}
+
+func TestOurOwnTemplatesKeepTheOrderOfSprig(t *testing.T) {
+	t.Parallel()
+
+	const text = `{{ regexReplaceAll "X" "host-X" .name }} {{ dig "x" "y" .data | default 1 }}`
+
+	if out, err := fill("x.yaml.tmpl", []byte(text), nodeWithData()); err != nil || string(out) != "host-n1 y" {
+		t.Errorf("it gives %q, %v", out, err)
+	}
+}
