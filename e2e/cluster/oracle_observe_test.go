@@ -72,14 +72,14 @@ func (o observation) add(subject string, value any) error {
 
 // addResources reads each type in its default namespace. The other namespaces hold the layers that Talos merges into it.
 func (o observation) addResources(ctx context.Context, talos *client.Client) error {
-	definitions, err := safe.StateListAll[*meta.ResourceDefinition](ctx, talos.COSI)
+	definitions, err := safe.StateListAll[*meta.ResourceDefinition](ctx, talos.State())
 	if err != nil {
 		return err
 	}
 	for definition := range definitions.All() {
 		spec := definition.TypedSpec()
 		kind := resource.NewMetadata(spec.DefaultNamespace, spec.Type, "", resource.VersionUndefined)
-		list, err := talos.COSI.List(ctx, kind, state.WithListUnmarshalOptions(state.WithSkipProtobufUnmarshal()))
+		list, err := talos.State().List(ctx, kind, state.WithListUnmarshalOptions(state.WithSkipProtobufUnmarshal()))
 		if err != nil {
 			return fmt.Errorf("listing %s: %w", spec.Type, err)
 		}

@@ -203,7 +203,7 @@ func (m *Machine) configureAddress(c *v1alpha1.Config) error {
 		second, device := m.fleet.SecondNetwork(), c.MachineConfig.MachineNetwork.NetworkInterfaces[0] //nolint:staticcheck // as above
 		device.DeviceAddresses = append(device.DeviceAddresses, netip.PrefixFrom(m.SecondIP(), second.Bits()).String())
 		if m.Role == RoleControlPlane {
-			c.ClusterConfig.EtcdConfig.EtcdAdvertisedSubnets = []string{second.String()}
+			c.ClusterConfig.EtcdConfig.EtcdAdvertisedSubnets = []string{second.String()} //nolint:staticcheck // as above
 		}
 	}
 	return nil

@@ -104,7 +104,7 @@ func TestSuppliedNodeMovesWithItsConfig(t *testing.T) {
 	})
 	m, ctx := f.Machines()[0], t.Context()
 	c := f.admin(t, m)
-	member, err := safe.StateGetByID[*cluster.Member](ctx, c.COSI, m.Name)
+	member, err := safe.StateGetByID[*cluster.Member](ctx, c.State(), m.Name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestSuppliedNodeMovesWithItsConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	there := &Machine{Cluster: m.Cluster, IP: netip.MustParseAddr("127.49.9.9")}
-	addresses, err := safe.StateListAll[*network.AddressStatus](ctx, f.admin(t, there).COSI)
+	addresses, err := safe.StateListAll[*network.AddressStatus](ctx, f.admin(t, there).State())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -145,7 +145,7 @@ func TestAPullFailsOnlyWithoutAnyWorkingEndpoint(t *testing.T) {
 		`docker.io: {endpoints: ["https://a.invalid"], skipFallback: true}`:                    true,
 	} {
 		f.applyNow(t, m, patched(t, m, fmt.Sprintf(`machine: {registries: {mirrors: {%s}}}`, mirror)))
-		stream, err := f.admin(t, m).ImageClient.Pull(t.Context(), &machine.ImageServicePullRequest{ImageRef: "ghcr.io/siderolabs/kubelet:v1.35.0"})
+		stream, err := f.admin(t, m).ImageService().Pull(t.Context(), &machine.ImageServicePullRequest{ImageRef: "ghcr.io/siderolabs/kubelet:v1.35.0"})
 		for err == nil {
 			_, err = stream.Recv()
 		}

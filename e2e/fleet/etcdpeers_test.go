@@ -29,7 +29,7 @@ func (f *Fleet) reports(t *testing.T, m *Machine, unmet string) func() bool {
 	return func() bool {
 		c := f.admin(t, m)
 		defer func() { _ = c.Close() }()
-		r, err := safe.StateGetByID[*runtime.MachineStatus](t.Context(), c.COSI, runtime.MachineStatusID)
+		r, err := safe.StateGetByID[*runtime.MachineStatus](t.Context(), c.State(), runtime.MachineStatusID)
 		if err != nil || r.TypedSpec().Stage != runtime.MachineStageRunning {
 			return false
 		}

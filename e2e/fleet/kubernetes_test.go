@@ -81,7 +81,7 @@ func TestNodesRegisterInARealKubernetesAPI(t *testing.T) {
 	}
 	talos := f.admin(t, worker)
 	status := func() k8s.NodeStatusSpec {
-		r, err := safe.StateGetByID[*k8s.NodeStatus](t.Context(), talos.COSI, "node-02")
+		r, err := safe.StateGetByID[*k8s.NodeStatus](t.Context(), talos.State(), "node-02")
 		if err != nil {
 			return k8s.NodeStatusSpec{}
 		}

@@ -158,7 +158,7 @@ func TestWarmResetObeysTheOverride(t *testing.T) {
 		t.Errorf("override afterwards = %+v", o)
 	}
 	eventually(t, "the node runs again", func() bool { _, err := c.Version(t.Context()); return err == nil })
-	if _, err := c.MachineClient.Shutdown(t.Context(), &machine.ShutdownRequest{}); err != nil {
+	if _, err := c.MachineService().Shutdown(t.Context(), &machine.ShutdownRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the machine is off", func() bool { return m.BMC().PowerState() == "Off" })

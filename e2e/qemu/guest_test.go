@@ -171,11 +171,11 @@ func observeOnce(ctx context.Context, network *Network, address string) (observa
 		return observation{}, err
 	}
 	defer func() { _ = talos.Close() }()
-	status, err := safe.StateGetByID[*talosruntime.MachineStatus](ctx, talos.COSI, talosruntime.MachineStatusID)
+	status, err := safe.StateGetByID[*talosruntime.MachineStatus](ctx, talos.State(), talosruntime.MachineStatusID)
 	if err != nil {
 		return observation{}, err
 	}
-	system, err := safe.StateGetByID[*hardware.SystemInformation](ctx, talos.COSI, hardware.SystemInformationID)
+	system, err := safe.StateGetByID[*hardware.SystemInformation](ctx, talos.State(), hardware.SystemInformationID)
 	if err != nil {
 		return observation{}, err
 	}

@@ -26,7 +26,7 @@ cluster: {etcd: {extraArgs: {election-timeout: "50"}}}
 	}
 	corrected := stop("cluster\x00etcd\x00extraArgs\x00election-timeout\x00=5")
 
-	if got := config.AsksFor(append(asked, corrected)); !slices.Equal(got, asked) {
+	if got := config.AsksFor(slices.Concat(asked, []string{corrected})); !slices.Equal(got, asked) {
 		t.Errorf("it asks for %q, want %q", got, asked)
 	}
 }

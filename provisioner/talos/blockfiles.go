@@ -44,7 +44,7 @@ func (s *blockStack) addImportedPools(ctx context.Context, c *session) error {
 }
 
 func listImportedPools(ctx context.Context, c *session) (pools []string, _ error) {
-	files, err := receiveAll(c.MachineClient.List(ctx, &machine.ListRequest{Root: "/proc/spl/kstat/zfs"}))
+	files, err := receiveAll(c.MachineService().List(ctx, &machine.ListRequest{Root: "/proc/spl/kstat/zfs"}))
 	if err != nil && !isMissingFile(err) {
 		return nil, err
 	}

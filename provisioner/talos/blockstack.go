@@ -29,11 +29,11 @@ type blockStack struct {
 
 // readStack uses block.Device, because block.Disk leaves out the inner devices of LVM, such as those of a thin pool.
 func readStack(ctx context.Context, c *session, host string) (*blockStack, error) {
-	devices, err := safe.StateListAll[*block.Device](ctx, c.COSI)
+	devices, err := safe.StateListAll[*block.Device](ctx, c.State())
 	if err != nil {
 		return nil, callError(ctx, "listing the block devices", host, err)
 	}
-	probed, err := safe.StateListAll[*block.DiscoveredVolume](ctx, c.COSI)
+	probed, err := safe.StateListAll[*block.DiscoveredVolume](ctx, c.State())
 	if err != nil {
 		return nil, callError(ctx, "listing the partitions", host, err)
 	}
@@ -218,7 +218,7 @@ func splitMappedName(name string) (group, volume string, ok bool) {
 
 // listIfKnown returns nothing for a type that the node's version does not have.
 func listIfKnown[T generic.ResourceWithRD](ctx context.Context, c *session, host, what string) ([]T, error) {
-	list, err := safe.StateListAll[T](ctx, c.COSI)
+	list, err := safe.StateListAll[T](ctx, c.State())
 	if err != nil && unlessAbsent(what, err) != nil {
 		return nil, callError(ctx, "listing "+what, host, err)
 	}

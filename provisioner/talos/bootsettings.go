@@ -31,7 +31,7 @@ func (a Admin) BootSettings(ctx context.Context, host string) (settings BootSett
 			return callError(ctx, "reading the kernel command line", host, err)
 		}
 		network := ""
-		if key, err := safe.StateGetByID[*runtime.MetaKey](ctx, c.COSI, runtime.MetaKeyTagToID(meta.MetalNetworkPlatformConfig)); err == nil {
+		if key, err := safe.StateGetByID[*runtime.MetaKey](ctx, c.State(), runtime.MetaKeyTagToID(meta.MetalNetworkPlatformConfig)); err == nil {
 			network = key.TypedSpec().Value
 		} else if !state.IsNotFoundError(err) {
 			return callError(ctx, "reading META", host, err)

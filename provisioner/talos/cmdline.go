@@ -21,7 +21,7 @@ var secretName = regexp.MustCompile(`(?i)token|secret|passw|key$`)
 // readCmdline returns the kernel command line without the values of secretArgs (I9). It returns "" if the
 // node does not report it.
 func readCmdline(ctx context.Context, c *session) string {
-	r, err := safe.StateGetByID[*runtime.KernelCmdline](ctx, c.COSI, runtime.KernelCmdlineID)
+	r, err := safe.StateGetByID[*runtime.KernelCmdline](ctx, c.State(), runtime.KernelCmdlineID)
 	if err != nil {
 		return ""
 	}

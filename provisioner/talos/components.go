@@ -60,13 +60,13 @@ type ComponentSpec struct {
 func (a Admin) Components(ctx context.Context, host string) (map[Component]ComponentSpec, error) {
 	found := map[Component]ComponentSpec{}
 	err := a.call(ctx, host, func(ctx context.Context, c *session) error {
-		kubelet, err := safe.StateGetByID[*k8s.KubeletSpec](ctx, c.COSI, k8s.KubeletID)
+		kubelet, err := safe.StateGetByID[*k8s.KubeletSpec](ctx, c.State(), k8s.KubeletID)
 		if err != nil {
 			return callError(ctx, "reading the kubelet's image", host, err)
 		}
 		found[Kubelet] = ComponentSpec{Image: kubelet.TypedSpec().Image, Args: kubelet.TypedSpec().Args, FeatureGates: featureGates(kubelet.TypedSpec().Config)}
 		for _, component := range []Component{APIServer, ControllerManager, Scheduler} {
-			pod, err := safe.StateGetByID[*k8s.StaticPod](ctx, c.COSI, string(component))
+			pod, err := safe.StateGetByID[*k8s.StaticPod](ctx, c.State(), string(component))
 			if state.IsNotFoundError(err) {
 				continue
 			}

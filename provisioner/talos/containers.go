@@ -45,7 +45,7 @@ func listStaticPods(ctx context.Context, c *session) ([]staticPod, error) {
 	if err := r.readKubernetes(ctx, c); err != nil {
 		return nil, err
 	}
-	defined, err := safe.StateListAll[*k8s.StaticPod](ctx, c.COSI)
+	defined, err := safe.StateListAll[*k8s.StaticPod](ctx, c.State())
 	if err != nil {
 		return nil, unlessAbsent("the static pods", err)
 	}
@@ -168,7 +168,7 @@ func (p staticPod) describeCrash(ctx context.Context, c *session, containers []*
 // pkg/kubelet/kuberuntime/helpers.go). Talos does not report that count.
 func countRestarts(ctx context.Context, c *session, sandbox *machine.ContainerInfo, container string) (restarts int) {
 	folder := "/var/log/pods/" + strings.ReplaceAll(sandbox.GetId(), "/", "_") + "_" + sandbox.GetUid() + "/" + container
-	files, _ := receiveAll(c.MachineClient.List(ctx, &machine.ListRequest{Root: folder})) // without a count, try mode runs its course
+	files, _ := receiveAll(c.MachineService().List(ctx, &machine.ListRequest{Root: folder})) // without a count, try mode runs its course
 	for _, file := range files {
 		if number, err := strconv.Atoi(strings.TrimSuffix(file.GetRelativeName(), ".log")); err == nil {
 			restarts = max(restarts, number)

@@ -162,7 +162,7 @@ func (r *Running) readBootTasks(ctx context.Context, c *session) error {
 }
 
 func (r *Running) readDiagnostics(ctx context.Context, c *session) error {
-	all, err := safe.StateListAll[*runtime.Diagnostic](ctx, c.COSI)
+	all, err := safe.StateListAll[*runtime.Diagnostic](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the diagnostics", err)
 	}

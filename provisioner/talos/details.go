@@ -97,7 +97,7 @@ func readDetails(ctx context.Context, c *session, host string) (Details, error) 
 }
 
 func (d *Details) readSecurity(ctx context.Context, c *session) error {
-	security, err := safe.StateGetByID[*runtime.SecurityState](ctx, c.COSI, runtime.SecurityStateID)
+	security, err := safe.StateGetByID[*runtime.SecurityState](ctx, c.State(), runtime.SecurityStateID)
 	if err != nil {
 		return unlessAbsent("the security state", err)
 	}
@@ -107,7 +107,7 @@ func (d *Details) readSecurity(ctx context.Context, c *session) error {
 }
 
 func (d *Details) readBootedEntry(ctx context.Context, c *session) error {
-	entry, err := safe.StateGetByID[*runtime.BootedEntry](ctx, c.COSI, runtime.BootedEntryID)
+	entry, err := safe.StateGetByID[*runtime.BootedEntry](ctx, c.State(), runtime.BootedEntryID)
 	if err != nil {
 		return unlessAbsent("the booted entry", err)
 	}
@@ -116,7 +116,7 @@ func (d *Details) readBootedEntry(ctx context.Context, c *session) error {
 }
 
 func (d *Details) readFallback(ctx context.Context, c *session) error {
-	key, err := safe.StateGetByID[*runtime.MetaKey](ctx, c.COSI, runtime.MetaKeyTagToID(meta.Upgrade))
+	key, err := safe.StateGetByID[*runtime.MetaKey](ctx, c.State(), runtime.MetaKeyTagToID(meta.Upgrade))
 	if err != nil {
 		return unlessAbsent("the previous boot entry", err)
 	}
@@ -137,7 +137,7 @@ func (d *Details) readExtensions(ctx context.Context, c *session) error {
 }
 
 func readExtensions(ctx context.Context, c *session) ([]extensions.Metadata, error) {
-	list, err := safe.StateListAll[*runtime.ExtensionStatus](ctx, c.COSI)
+	list, err := safe.StateListAll[*runtime.ExtensionStatus](ctx, c.State())
 	if err != nil {
 		return nil, unlessAbsent("the extensions", err)
 	}

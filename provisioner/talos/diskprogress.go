@@ -49,7 +49,7 @@ func (w diskWiper) written(ctx context.Context) map[string]uint64 {
 	ctx, cancel := context.WithTimeout(ctx, defaultCallTimeout)
 	defer cancel()
 	bytes := map[string]uint64{}
-	answer, _ := w.c.MachineClient.DiskStats(ctx, &emptypb.Empty{})
+	answer, _ := w.c.MachineService().DiskStats(ctx, &emptypb.Empty{})
 	for _, message := range answer.GetMessages() {
 		for _, d := range message.GetDevices() {
 			bytes["/dev/"+d.GetName()] = d.GetWriteSectors() * statSector

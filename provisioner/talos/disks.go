@@ -141,7 +141,7 @@ func listDisks(ctx context.Context, c *session, host string) ([]Disk, error) {
 }
 
 func diskResources(ctx context.Context, c *session, disks map[string]Disk) error {
-	list, err := safe.StateListAll[*block.Disk](ctx, c.COSI)
+	list, err := safe.StateListAll[*block.Disk](ctx, c.State())
 	if err != nil {
 		return err
 	}
@@ -230,7 +230,7 @@ func typeOf(d Disk) string {
 
 // readSystemDisk returns the device with the installed Talos, or "".
 func readSystemDisk(ctx context.Context, c *session) (string, error) {
-	r, err := safe.StateGetByID[*block.SystemDisk](ctx, c.COSI, block.SystemDiskID)
+	r, err := safe.StateGetByID[*block.SystemDisk](ctx, c.State(), block.SystemDiskID)
 	if err != nil {
 		return "", unlessAbsent("the system disk", err)
 	}

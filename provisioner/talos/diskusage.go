@@ -104,7 +104,7 @@ func physicalDisks(all []Disk, stack *blockStack) (physical []Disk) {
 // before their name, because they are no volumes to Talos.
 func readClaims(ctx context.Context, c *session, host string, stack *blockStack) (uses, error) {
 	claims := uses{}
-	volumes, err := safe.StateListAll[*block.VolumeStatus](ctx, c.COSI)
+	volumes, err := safe.StateListAll[*block.VolumeStatus](ctx, c.State())
 	if err != nil {
 		return nil, callError(ctx, "listing the volumes", host, err)
 	}

@@ -87,7 +87,7 @@ func (e *Effects) readPods(ctx context.Context, c *session) error {
 	if err != nil || len(defined) == 0 {
 		return err
 	}
-	statuses, err := safe.StateListAll[*k8s.StaticPodStatus](ctx, c.COSI)
+	statuses, err := safe.StateListAll[*k8s.StaticPodStatus](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the static pod statuses", err)
 	}
@@ -160,14 +160,14 @@ func (e containerEnd) crashed() bool {
 }
 
 func (e *Effects) readNode(ctx context.Context, c *session) error {
-	labels, err := safe.StateListAll[*k8s.NodeLabelSpec](ctx, c.COSI)
+	labels, err := safe.StateListAll[*k8s.NodeLabelSpec](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the labels", err)
 	}
 	for l := range labels.All() {
 		e.Labels[l.TypedSpec().Key] = l.TypedSpec().Value
 	}
-	taints, err := safe.StateListAll[*k8s.NodeTaintSpec](ctx, c.COSI)
+	taints, err := safe.StateListAll[*k8s.NodeTaintSpec](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the taints", err)
 	}
@@ -178,7 +178,7 @@ func (e *Effects) readNode(ctx context.Context, c *session) error {
 }
 
 func (e *Effects) readEtcd(ctx context.Context, c *session) error {
-	spec, err := safe.StateGetByID[*etcd.Spec](ctx, c.COSI, etcd.SpecID)
+	spec, err := safe.StateGetByID[*etcd.Spec](ctx, c.State(), etcd.SpecID)
 	if err != nil {
 		return unlessAbsent("the etcd spec", err)
 	}
@@ -202,11 +202,11 @@ func (e *Effects) readCrashes(ctx context.Context, c *session) error {
 // readKernelParams relies on Talos writing a status only for a value that the kernel has taken
 // (controllers/runtime/kernel_param_spec.go).
 func (e *Effects) readKernelParams(ctx context.Context, c *session) error {
-	specs, err := safe.StateListAll[*runtime.KernelParamSpec](ctx, c.COSI)
+	specs, err := safe.StateListAll[*runtime.KernelParamSpec](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the kernel parameters", err)
 	}
-	statuses, err := safe.StateListAll[*runtime.KernelParamStatus](ctx, c.COSI)
+	statuses, err := safe.StateListAll[*runtime.KernelParamStatus](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the kernel parameter statuses", err)
 	}
@@ -245,7 +245,7 @@ func isHostLink(link *network.LinkStatusSpec) bool {
 }
 
 func (e *Effects) readMTUs(ctx context.Context, c *session) error {
-	links, err := safe.StateListAll[*network.LinkStatus](ctx, c.COSI)
+	links, err := safe.StateListAll[*network.LinkStatus](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the links", err)
 	}
@@ -264,11 +264,11 @@ func (e *Effects) readMTUs(ctx context.Context, c *session) error {
 // readAddresses finds an address on a link that does not exist, which Talos skips without an error
 // (controllers/network/address_spec.go).
 func (e *Effects) readAddresses(ctx context.Context, c *session) error {
-	specs, err := safe.StateListAll[*network.AddressSpec](ctx, c.COSI)
+	specs, err := safe.StateListAll[*network.AddressSpec](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the address specs", err)
 	}
-	statuses, err := safe.StateListAll[*network.AddressStatus](ctx, c.COSI)
+	statuses, err := safe.StateListAll[*network.AddressStatus](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the addresses", err)
 	}
@@ -289,7 +289,7 @@ func (e *Effects) readAddresses(ctx context.Context, c *session) error {
 
 // readVolumes skips a volume that is missing, because Talos allows that for those that it does not create.
 func (e *Effects) readVolumes(ctx context.Context, c *session) error {
-	volumes, err := safe.StateListAll[*block.VolumeStatus](ctx, c.COSI)
+	volumes, err := safe.StateListAll[*block.VolumeStatus](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the volumes", err)
 	}

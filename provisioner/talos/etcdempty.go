@@ -72,7 +72,7 @@ func hasEtcdImage(ctx context.Context, c *session) (bool, error) {
 // readServiceImage is for etcd and the kubelet.
 func readServiceImage(ctx context.Context, c *session, service string) (string, error) {
 	if service == string(Kubelet) {
-		spec, err := safe.StateGetByID[*k8s.KubeletSpec](ctx, c.COSI, k8s.KubeletID)
+		spec, err := safe.StateGetByID[*k8s.KubeletSpec](ctx, c.State(), k8s.KubeletID)
 		if err != nil {
 			return "", err
 		}
@@ -80,7 +80,7 @@ func readServiceImage(ctx context.Context, c *session, service string) (string, 
 		return spec.TypedSpec().Image, nil
 	}
 
-	spec, err := safe.StateGetByID[*etcd.Spec](ctx, c.COSI, etcd.SpecID)
+	spec, err := safe.StateGetByID[*etcd.Spec](ctx, c.State(), etcd.SpecID)
 	if err != nil {
 		return "", err
 	}
@@ -89,10 +89,10 @@ func readServiceImage(ctx context.Context, c *session, service string) (string, 
 }
 
 func hasSystemImage(ctx context.Context, c *session, image string) (bool, error) {
-	names, err := namesIn(c.ImageClient.List(ctx, &machine.ImageServiceListRequest{Containerd: systemImages()}))
+	names, err := namesIn(c.ImageService().List(ctx, &machine.ImageServiceListRequest{Containerd: systemImages()}))
 	if status.Code(err) == codes.Unimplemented {
 		//nolint:staticcheck // Talos 1.12 and older have no other call
-		names, err = namesIn(c.MachineClient.ImageList(ctx, &machine.ImageListRequest{Namespace: systemImages().GetNamespace()}))
+		names, err = namesIn(c.MachineService().ImageList(ctx, &machine.ImageListRequest{Namespace: systemImages().GetNamespace()}))
 	}
 	return slices.ContainsFunc(names, func(name string) bool { return isImage(name, image) }), err
 }
@@ -108,7 +108,7 @@ func isImage(name, reference string) bool {
 
 // lacksEtcdData reports whether the listing of etcd's folder has only the folder itself.
 func lacksEtcdData(ctx context.Context, c *session) (bool, error) {
-	files, err := receiveAll(c.MachineClient.List(ctx, &machine.ListRequest{Root: constants.EtcdDataPath}))
+	files, err := receiveAll(c.MachineService().List(ctx, &machine.ListRequest{Root: constants.EtcdDataPath}))
 	return len(files) == 1 && files[0].GetIsDir() && files[0].GetError() == "", err
 }
 

@@ -15,7 +15,7 @@ import (
 
 // readMembership returns nil before Talos 1.15, for a worker, and for a phase that this program does not know.
 func readMembership(ctx context.Context, c *session) (*etcd.MembershipStatusSpec, error) {
-	status, err := safe.StateGetByID[*etcd.MembershipStatus](ctx, c.COSI, etcd.MembershipStatusID)
+	status, err := safe.StateGetByID[*etcd.MembershipStatus](ctx, c.State(), etcd.MembershipStatusID)
 	if err != nil {
 		return nil, unlessAbsent("the etcd membership", err)
 	}
@@ -65,7 +65,7 @@ func etcdAwaitsCluster(ctx context.Context, c *session) (bool, error) {
 // lacksBootstrapRequest is false while the controller has not seen a request, which an attempt to join delays by up to 15 seconds.
 // It marks a request that it has handled with its finalizer.
 func lacksBootstrapRequest(ctx context.Context, c *session) (bool, error) {
-	request, err := safe.StateGetByID[*etcd.BootstrapRequest](ctx, c.COSI, etcd.BootstrapRequestID)
+	request, err := safe.StateGetByID[*etcd.BootstrapRequest](ctx, c.State(), etcd.BootstrapRequestID)
 
 	switch {
 	case state.IsNotFoundError(err):

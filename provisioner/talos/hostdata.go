@@ -41,7 +41,7 @@ func FindHostDirectory(hostPath string) string {
 // A parent that its disk cannot list counts as one, because it may have any content (I14).
 func (a Admin) HostData(ctx context.Context, host string) (found []string, err error) {
 	err = a.call(ctx, host, func(ctx context.Context, c *session) error {
-		volumes, err := safe.StateListAll[*block.VolumeStatus](ctx, c.COSI)
+		volumes, err := safe.StateListAll[*block.VolumeStatus](ctx, c.State())
 		if err != nil {
 			return callError(ctx, "listing the volumes", host, err)
 		}
@@ -51,7 +51,7 @@ func (a Admin) HostData(ctx context.Context, host string) (found []string, err e
 			known = append(known, v.Metadata().ID(), mount.TargetPath, path.Join(mount.ParentID, mount.TargetPath))
 		}
 		for _, parent := range dataParents {
-			files, err := receiveAll(c.MachineClient.List(ctx, &machine.ListRequest{Root: parent, Recurse: true, RecursionDepth: 2}))
+			files, err := receiveAll(c.MachineService().List(ctx, &machine.ListRequest{Root: parent, Recurse: true, RecursionDepth: 2}))
 			if err != nil && strings.Contains(err.Error(), "input/output error") { // a failed disk must not block its own replacement
 				found = append(found, parent)
 				break

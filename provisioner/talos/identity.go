@@ -17,7 +17,7 @@ func readIdentity(ctx context.Context, c *session, facts *identity.Facts) error 
 	if err := errors.Join(readSystem(ctx, c, facts), readMACs(ctx, c, facts)); err != nil || facts.HasHardware() {
 		return err
 	}
-	r, err := safe.StateGetByID[*cluster.Identity](ctx, c.COSI, cluster.LocalIdentity)
+	r, err := safe.StateGetByID[*cluster.Identity](ctx, c.State(), cluster.LocalIdentity)
 	if err != nil {
 		return unlessAbsent("the node ID", err)
 	}

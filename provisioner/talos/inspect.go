@@ -88,7 +88,7 @@ func (r *Running) read(ctx context.Context, c *session) error {
 }
 
 func (r *Running) readStatus(ctx context.Context, c *session) error {
-	machine, err := safe.StateGetByID[*runtime.MachineStatus](ctx, c.COSI, runtime.MachineStatusID)
+	machine, err := safe.StateGetByID[*runtime.MachineStatus](ctx, c.State(), runtime.MachineStatusID)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (r *Running) readStatus(ctx context.Context, c *session) error {
 
 // readTimeServers returns those that the node uses, which may come from its config, its command line or DHCP.
 func readTimeServers(ctx context.Context, c *session) []string {
-	status, err := safe.StateGetByID[*network.TimeServerStatus](ctx, c.COSI, network.TimeServerID)
+	status, err := safe.StateGetByID[*network.TimeServerStatus](ctx, c.State(), network.TimeServerID)
 	if err != nil {
 		return nil
 	}
@@ -117,7 +117,7 @@ func readTimeServers(ctx context.Context, c *session) []string {
 }
 
 func (r *Running) readModel(ctx context.Context, c *session) error {
-	system, err := safe.StateGetByID[*hardware.SystemInformation](ctx, c.COSI, hardware.SystemInformationID)
+	system, err := safe.StateGetByID[*hardware.SystemInformation](ctx, c.State(), hardware.SystemInformationID)
 	if err != nil {
 		return unlessAbsent("the system information", err)
 	}
@@ -129,7 +129,7 @@ func (r *Running) readModel(ctx context.Context, c *session) error {
 }
 
 func (r *Running) readHostname(ctx context.Context, c *session) error {
-	status, err := safe.StateGetByID[*network.HostnameStatus](ctx, c.COSI, network.HostnameID)
+	status, err := safe.StateGetByID[*network.HostnameStatus](ctx, c.State(), network.HostnameID)
 	if err != nil {
 		return unlessAbsent("the hostname", err)
 	}
@@ -138,7 +138,7 @@ func (r *Running) readHostname(ctx context.Context, c *session) error {
 }
 
 func (r *Running) readSystemVolume(ctx context.Context, c *session) error {
-	status, err := safe.StateGetByID[*block.VolumeStatus](ctx, c.COSI, constants.StatePartitionLabel)
+	status, err := safe.StateGetByID[*block.VolumeStatus](ctx, c.State(), constants.StatePartitionLabel)
 	if err != nil {
 		return unlessAbsent("the partition of the machine config", err)
 	}
@@ -150,7 +150,7 @@ func (r *Running) readSystemVolume(ctx context.Context, c *session) error {
 var installed = runtime.UnattendedInstallPhaseInstalled.String()
 
 func (r *Running) readInstall(ctx context.Context, c *session) error {
-	status, err := safe.StateGetByID[*runtime.UnattendedInstallStatus](ctx, c.COSI, runtime.UnattendedInstallStatusID)
+	status, err := safe.StateGetByID[*runtime.UnattendedInstallStatus](ctx, c.State(), runtime.UnattendedInstallStatusID)
 	if err != nil {
 		return unlessAbsent("the installation's status", err)
 	}
@@ -174,7 +174,7 @@ func (r *Running) readSchematic(ctx context.Context, c *session) error {
 }
 
 func (r *Running) readRole(ctx context.Context, c *session) error {
-	machine, err := safe.StateGetByID[*config.MachineType](ctx, c.COSI, config.MachineTypeID)
+	machine, err := safe.StateGetByID[*config.MachineType](ctx, c.State(), config.MachineTypeID)
 	if err != nil {
 		return unlessAbsent("the machine type", err)
 	}
@@ -202,12 +202,12 @@ func readFile(ctx context.Context, c *session, path string, limit int64) ([]byte
 }
 
 func (r *Running) readKubernetes(ctx context.Context, c *session) error {
-	name, err := safe.StateGetByID[*k8s.Nodename](ctx, c.COSI, k8s.NodenameID)
+	name, err := safe.StateGetByID[*k8s.Nodename](ctx, c.State(), k8s.NodenameID)
 	if err != nil {
 		return unlessAbsent("the Kubernetes node's name", err)
 	}
 	r.Kubernetes.Name, r.Kubernetes.Unregistered = name.TypedSpec().Nodename, name.TypedSpec().SkipNodeRegistration
-	status, err := safe.StateGetByID[*k8s.NodeStatus](ctx, c.COSI, r.Kubernetes.Name)
+	status, err := safe.StateGetByID[*k8s.NodeStatus](ctx, c.State(), r.Kubernetes.Name)
 	if err != nil {
 		return unlessAbsent("the Kubernetes node's status", err)
 	}

@@ -15,7 +15,7 @@ import (
 // readKubeletStart finds a kubelet that is older than its spec. The keys of a change cannot tell whether a restart is due,
 // because a new value may lead to the same spec (controllers/k8s/kubelet_service.go).
 func (e *Effects) readKubeletStart(ctx context.Context, c *session) error {
-	spec, err := safe.StateGetByID[*k8s.KubeletSpec](ctx, c.COSI, k8s.KubeletID)
+	spec, err := safe.StateGetByID[*k8s.KubeletSpec](ctx, c.State(), k8s.KubeletID)
 	if err != nil {
 		return unlessAbsent("the kubelet spec", err)
 	}
@@ -40,11 +40,11 @@ func (e *Effects) readKubeletStart(ctx context.Context, c *session) error {
 // readNodeIP repeats Talos' choice of the kubelet's address. If there is none, Talos only logs a warning, and keeps the
 // old kubelet until the next boot (controllers/k8s/nodeip.go).
 func (e *Effects) readNodeIP(ctx context.Context, c *session) error {
-	filter, err := safe.StateGetByID[*k8s.NodeIPConfig](ctx, c.COSI, k8s.KubeletID)
+	filter, err := safe.StateGetByID[*k8s.NodeIPConfig](ctx, c.State(), k8s.KubeletID)
 	if err != nil {
 		return unlessAbsent("the node IP config", err)
 	}
-	addresses, err := safe.StateGetByID[*network.NodeAddress](ctx, c.COSI, network.FilteredNodeAddressID(network.NodeAddressRoutedID, k8s.NodeAddressFilterNoK8s))
+	addresses, err := safe.StateGetByID[*network.NodeAddress](ctx, c.State(), network.FilteredNodeAddressID(network.NodeAddressRoutedID, k8s.NodeAddressFilterNoK8s))
 	if err != nil {
 		return unlessAbsent("the node addresses", err)
 	}

@@ -25,7 +25,7 @@ func upgradeLifecycle(ctx context.Context, c *session, host string, request Upgr
 	if err := request.check(ctx, c, host); err != nil {
 		return err
 	}
-	stream, err := c.LifecycleClient.Upgrade(ctx, &machine.LifecycleServiceUpgradeRequest{
+	stream, err := c.LifecycleService().Upgrade(ctx, &machine.LifecycleServiceUpgradeRequest{
 		Containerd: where, Source: &machine.InstallArtifactsSource{ImageName: name},
 	})
 	for err == nil {
@@ -53,7 +53,7 @@ func upgradeLifecycle(ctx context.Context, c *session, host string, request Upgr
 // outlives its client. It sends a request without an image. That installs nothing, and Talos tries its
 // lock before it rejects it (Upgrade in internal/app/lifecycle/lifecycle.go).
 func requireNoInstaller(ctx context.Context, c *session, host string) error {
-	stream, err := c.LifecycleClient.Upgrade(ctx, &machine.LifecycleServiceUpgradeRequest{})
+	stream, err := c.LifecycleService().Upgrade(ctx, &machine.LifecycleServiceUpgradeRequest{})
 	if err == nil {
 		_, err = stream.Recv()
 	}

@@ -70,7 +70,7 @@ func (a Admin) Links(ctx context.Context, host string) ([]Link, error) {
 
 // readAddresses adds their addresses to the links.
 func readAddresses(ctx context.Context, c *session, links []Link) error {
-	list, err := safe.StateListAll[*network.AddressStatus](ctx, c.COSI)
+	list, err := safe.StateListAll[*network.AddressStatus](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the addresses", err)
 	}
@@ -83,7 +83,7 @@ func readAddresses(ctx context.Context, c *session, links []Link) error {
 }
 
 func readLinks(ctx context.Context, c *session) ([]Link, error) {
-	list, err := safe.StateListAll[*network.LinkStatus](ctx, c.COSI)
+	list, err := safe.StateListAll[*network.LinkStatus](ctx, c.State())
 	if err != nil {
 		return nil, err
 	}

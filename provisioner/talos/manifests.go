@@ -44,11 +44,11 @@ func (a Admin) Manifests(ctx context.Context, host string) (objects []map[string
 }
 
 func readManifests(ctx context.Context, c *session, host string) (objects []map[string]any, _ error) {
-	wanted, err := safe.StateGetByID[*k8s.ExtraManifestsConfig](ctx, c.COSI, k8s.ExtraManifestsConfigID)
+	wanted, err := safe.StateGetByID[*k8s.ExtraManifestsConfig](ctx, c.State(), k8s.ExtraManifestsConfigID)
 	if err != nil {
 		return nil, callError(ctx, "reading which manifests the machine config names", host, err)
 	}
-	list, err := safe.StateListAll[*k8s.Manifest](ctx, c.COSI)
+	list, err := safe.StateListAll[*k8s.Manifest](ctx, c.State())
 	if err != nil {
 		return nil, callError(ctx, "reading the bootstrap manifests", host, err)
 	}

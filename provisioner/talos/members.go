@@ -45,7 +45,7 @@ func (a Admin) Members(ctx context.Context, host string) ([]ClusterMember, error
 }
 
 func readDiscovered(ctx context.Context, c *session) ([]ClusterMember, error) {
-	list, err := safe.StateListAll[*cluster.Member](ctx, c.COSI)
+	list, err := safe.StateListAll[*cluster.Member](ctx, c.State())
 	if err != nil {
 		return nil, err
 	}

@@ -14,12 +14,12 @@ func (a Admin) UnmanagedMTUs(ctx context.Context, host string) (map[string]uint3
 	mtus := map[string]uint32{}
 
 	err := a.call(ctx, host, func(ctx context.Context, c *session) error {
-		specs, err := safe.StateListAll[*network.LinkSpec](ctx, c.COSI)
+		specs, err := safe.StateListAll[*network.LinkSpec](ctx, c.State())
 		if err != nil {
 			return callError(ctx, "reading the settings of the links", host, err)
 		}
 
-		links, err := safe.StateListAll[*network.LinkStatus](ctx, c.COSI)
+		links, err := safe.StateListAll[*network.LinkStatus](ctx, c.State())
 		if err != nil {
 			return callError(ctx, "listing the links", host, err)
 		}

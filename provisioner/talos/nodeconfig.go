@@ -40,7 +40,7 @@ func readConfig(ctx context.Context, c *session) ([]byte, error) {
 
 func readConfigByID(ctx context.Context, c *session, id resource.ID) ([]byte, error) {
 	pointer := resource.NewMetadata(config.NamespaceName, config.MachineConfigType, id, resource.VersionUndefined)
-	r, err := c.COSI.Get(ctx, pointer, state.WithGetUnmarshalOptions(state.WithSkipProtobufUnmarshal()))
+	r, err := c.State().Get(ctx, pointer, state.WithGetUnmarshalOptions(state.WithSkipProtobufUnmarshal()))
 	if err != nil {
 		return nil, err
 	}

@@ -111,7 +111,7 @@ func (s *procScan) locked(do func()) {
 
 // readSymlinks returns the targets of the links in a folder by their names, without those that have gone meanwhile.
 func readSymlinks(ctx context.Context, c *session, folder string) (map[string]string, error) {
-	files, err := receiveAll(c.MachineClient.List(ctx, &machine.ListRequest{Root: folder}))
+	files, err := receiveAll(c.MachineService().List(ctx, &machine.ListRequest{Root: folder}))
 	targets := map[string]string{}
 	for _, f := range files {
 		if failure := errors.New(f.GetError()); f.GetError() != "" && !isMissingFile(failure) {

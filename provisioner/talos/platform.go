@@ -32,14 +32,14 @@ func (a Admin) Platform(ctx context.Context, host string) (Platform, error) {
 		for _, message := range answer.GetMessages() {
 			p.Arch = message.GetVersion().GetArch()
 		}
-		list, err := safe.StateListAll[*network.AddressStatus](ctx, c.COSI)
+		list, err := safe.StateListAll[*network.AddressStatus](ctx, c.State())
 		if err != nil {
 			return callError(ctx, "listing the addresses", host, err)
 		}
 		for r := range list.All() {
 			p.Addresses = append(p.Addresses, r.TypedSpec().Address)
 		}
-		routes, err := safe.StateListAll[*network.RouteStatus](ctx, c.COSI)
+		routes, err := safe.StateListAll[*network.RouteStatus](ctx, c.State())
 		if err != nil {
 			return unlessAbsent("the routes of "+host, err)
 		}

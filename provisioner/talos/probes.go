@@ -76,7 +76,7 @@ func (a Admin) ProbeRegistries(ctx context.Context, host string, timeout time.Du
 
 func listImages(ctx context.Context, c *session, namespace common.ContainerdNamespace) (images []storedImage, legacy bool, err error) {
 	where := &common.ContainerdInstance{Driver: common.ContainerDriver_CRI, Namespace: namespace}
-	listed, err := receiveAll(c.ImageClient.List(ctx, &machine.ImageServiceListRequest{Containerd: where}))
+	listed, err := receiveAll(c.ImageService().List(ctx, &machine.ImageServiceListRequest{Containerd: where}))
 	for _, image := range listed {
 		images = append(images, storedImage{image.GetName(), image.GetDigest(), image.GetSize(), namespace})
 	}
@@ -84,7 +84,7 @@ func listImages(ctx context.Context, c *session, namespace common.ContainerdName
 		return images, false, err
 	}
 	//nolint:staticcheck // Talos 1.12 and older have no other call
-	old, err := receiveAll(c.MachineClient.ImageList(ctx, &machine.ImageListRequest{Namespace: namespace}))
+	old, err := receiveAll(c.MachineService().ImageList(ctx, &machine.ImageListRequest{Namespace: namespace}))
 	for _, image := range old {
 		images = append(images, storedImage{image.GetName(), image.GetDigest(), image.GetSize(), namespace})
 	}
@@ -118,7 +118,7 @@ func pullAgain(ctx context.Context, c *session, host string, image storedImage, 
 	copies, _, _ := listImages(ctx, c, where.GetNamespace())
 	for _, stored := range copies {
 		if stored.digest == image.digest { // one that stays is removed by the node's garbage collection
-			_, _ = c.ImageClient.Remove(ctx, &machine.ImageServiceRemoveRequest{Containerd: where, ImageRef: stored.name})
+			_, _ = c.ImageService().Remove(ctx, &machine.ImageServiceRemoveRequest{Containerd: where, ImageRef: stored.name})
 		}
 	}
 	return err
@@ -164,7 +164,7 @@ func (a Admin) ProbeResolver(ctx context.Context, host string, timeout time.Dura
 // HasFile reports whether a path exists on the node.
 func (a Admin) HasFile(ctx context.Context, host, path string) (has bool, err error) {
 	err = a.call(ctx, host, func(ctx context.Context, c *session) error {
-		_, err := receiveAll(c.MachineClient.List(ctx, &machine.ListRequest{Root: path}))
+		_, err := receiveAll(c.MachineService().List(ctx, &machine.ListRequest{Root: path}))
 		if has = err == nil; has || isMissingFile(err) {
 			return nil
 		}

@@ -33,7 +33,7 @@ func systemImages() *common.ContainerdInstance {
 func chooseInstallerImages(ctx context.Context, c *session) *common.ContainerdInstance {
 	where := systemImages()
 
-	security, err := safe.StateGetByID[*runtime.SecurityState](ctx, c.COSI, runtime.SecurityStateID)
+	security, err := safe.StateGetByID[*runtime.SecurityState](ctx, c.State(), runtime.SecurityStateID)
 	if err == nil && security.TypedSpec().SELinuxState == runtime.SELinuxStateEnforcing {
 		where.Driver = common.ContainerDriver_CONTAINERD
 	}
@@ -117,7 +117,7 @@ func readRetriedError(ctx context.Context, c *session, host, image string) (last
 
 // pullImage returns the name that the image has on the node.
 func pullImage(ctx context.Context, c *session, host, image string, where *common.ContainerdInstance, progress func(string)) (string, error) {
-	stream, err := c.ImageClient.Pull(ctx, &machine.ImageServicePullRequest{Containerd: where, ImageRef: image})
+	stream, err := c.ImageService().Pull(ctx, &machine.ImageServicePullRequest{Containerd: where, ImageRef: image})
 	if err != nil {
 		return "", pullError(ctx, c, host, image, err)
 	}

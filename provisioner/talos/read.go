@@ -39,7 +39,7 @@ func read(ctx context.Context, c *session, o *Observation) error {
 }
 
 func readStatus(ctx context.Context, c *session, o *Observation) error {
-	r, err := safe.StateGetByID[*runtime.MachineStatus](ctx, c.COSI, runtime.MachineStatusID)
+	r, err := safe.StateGetByID[*runtime.MachineStatus](ctx, c.State(), runtime.MachineStatusID)
 	if err != nil {
 		return fmt.Errorf("reading the machine status: %w", err)
 	}
@@ -55,7 +55,7 @@ func readVersion(ctx context.Context, c *session) (version string, container boo
 		m := answer.GetMessages()[0]
 		return m.GetVersion().GetTag(), m.GetPlatform().GetMode() == "container", nil
 	}
-	r, err := safe.StateGetByID[*runtime.Version](ctx, c.COSI, runtime.NewVersion().Metadata().ID())
+	r, err := safe.StateGetByID[*runtime.Version](ctx, c.State(), runtime.NewVersion().Metadata().ID())
 	if err != nil {
 		return "", false, unlessAbsent("the version", err)
 	}
@@ -63,7 +63,7 @@ func readVersion(ctx context.Context, c *session) (version string, container boo
 }
 
 func readSystem(ctx context.Context, c *session, facts *identity.Facts) error {
-	r, err := safe.StateGetByID[*hardware.SystemInformation](ctx, c.COSI, hardware.SystemInformationID)
+	r, err := safe.StateGetByID[*hardware.SystemInformation](ctx, c.State(), hardware.SystemInformationID)
 	if err != nil {
 		// A machine without SMBIOS tables does not have this resource.
 		return unlessAbsent("the system information", err)

@@ -38,7 +38,7 @@ func (a Admin) Reboot(ctx context.Context, host string, mode RebootMode) error {
 // Shutdown stops the node's pods without a drain, and powers the machine off. It returns when the node has accepted the order.
 func (a Admin) Shutdown(ctx context.Context, host string) error {
 	return a.change(ctx, host, func(ctx context.Context, c *session) error {
-		if _, err := c.MachineClient.Shutdown(ctx, &machine.ShutdownRequest{Force: true}); err != nil {
+		if _, err := c.MachineService().Shutdown(ctx, &machine.ShutdownRequest{Force: true}); err != nil {
 			return changeError(ctx, "shutting down", host, err)
 		}
 		return nil

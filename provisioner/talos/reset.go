@@ -91,7 +91,7 @@ func (a Admin) reset(ctx context.Context, host string, request *machine.ResetReq
 }
 
 func orderReset(ctx context.Context, c *session, host string, request *machine.ResetRequest) error {
-	if _, err := c.MachineClient.Reset(ctx, request); err != nil {
+	if _, err := c.MachineService().Reset(ctx, request); err != nil {
 		return changeError(ctx, "resetting", host, err)
 	}
 	return nil

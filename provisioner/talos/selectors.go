@@ -39,7 +39,7 @@ func readSpecs[R meta.ResourceWithRD, S any, M interface {
 	*S
 	proto.Message
 }](ctx context.Context, c *session, what string) ([]M, error) {
-	list, err := safe.StateListAll[R](ctx, c.COSI)
+	list, err := safe.StateListAll[R](ctx, c.State())
 	if err != nil {
 		return nil, unlessAbsent(what, err)
 	}
@@ -55,11 +55,11 @@ func readSpecs[R meta.ResourceWithRD, S any, M interface {
 }
 
 func readSelectableLinks(ctx context.Context, c *session) ([]canonical.Link, error) {
-	statuses, err := safe.StateListAll[*network.LinkStatus](ctx, c.COSI)
+	statuses, err := safe.StateListAll[*network.LinkStatus](ctx, c.State())
 	if err != nil {
 		return nil, unlessAbsent("the links", err)
 	}
-	layers, err := safe.StateList[*network.LinkSpec](ctx, c.COSI, resource.NewMetadata(network.ConfigNamespaceName, network.LinkSpecType, "", resource.VersionUndefined))
+	layers, err := safe.StateList[*network.LinkSpec](ctx, c.State(), resource.NewMetadata(network.ConfigNamespaceName, network.LinkSpecType, "", resource.VersionUndefined))
 	if err != nil {
 		return nil, unlessAbsent("the sources of the links' settings", err)
 	}

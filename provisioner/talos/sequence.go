@@ -19,7 +19,7 @@ func (a Admin) AwaitUpgradeFailure(ctx context.Context, host string) (lines []st
 	const longestUpgrade = 2 * pullTimeout
 	err = a.callWithin(ctx, longestUpgrade, host, func(ctx context.Context, c *session) error {
 		redact := redactorFor(ctx, c, "")
-		stream, err := c.MachineClient.Events(ctx, &machine.EventsRequest{TailEvents: -1})
+		stream, err := c.MachineService().Events(ctx, &machine.EventsRequest{TailEvents: -1})
 		for err == nil {
 			var event *machine.Event
 			if event, err = stream.Recv(); err != nil {

@@ -62,6 +62,7 @@ func newSession(conn net.Conn, tlsState tls.ConnectionState) (*session, error) {
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
+	//nolint:staticcheck // A client on a connection of our own can only be built from these fields.
 	return &session{
 		Client: &client.Client{
 			MachineClient: machine.NewMachineServiceClient(cc),

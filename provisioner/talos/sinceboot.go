@@ -30,7 +30,7 @@ type configHistory struct {
 
 func readConfigHistory(ctx context.Context, c *session) configHistory {
 	pointer := resource.NewMetadata(config.NamespaceName, config.MachineConfigType, config.ActiveID, resource.VersionUndefined)
-	r, err := c.COSI.Get(ctx, pointer, state.WithGetUnmarshalOptions(state.WithSkipProtobufUnmarshal()))
+	r, err := c.State().Get(ctx, pointer, state.WithGetUnmarshalOptions(state.WithSkipProtobufUnmarshal()))
 	if err != nil {
 		return configHistory{}
 	}

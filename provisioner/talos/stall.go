@@ -20,7 +20,7 @@ import (
 
 // readFailedVolumes needs the task. A volume without a disk has the phase failed too (locate.go in controllers/block/internal/volumes).
 func (r *Running) readFailedVolumes(ctx context.Context, c *session) error {
-	volumes, err := safe.StateListAll[*block.VolumeStatus](ctx, c.COSI)
+	volumes, err := safe.StateListAll[*block.VolumeStatus](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the volumes", err)
 	}
@@ -50,7 +50,7 @@ func (r *Running) holdsUpTPMLock(ctx context.Context, c *session, volume string)
 		return false
 	}
 
-	config, err := safe.StateGetByID[*block.VolumeConfig](ctx, c.COSI, volume)
+	config, err := safe.StateGetByID[*block.VolumeConfig](ctx, c.State(), volume)
 	isTPM := func(key block.EncryptionKey) bool { return key.Type == block.EncryptionKeyTPM }
 
 	return err == nil && slices.ContainsFunc(config.TypedSpec().Encryption.Keys, isTPM)

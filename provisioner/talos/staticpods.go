@@ -17,11 +17,11 @@ func (r *Running) readStaticPods(ctx context.Context, c *session) error {
 		return nil
 	}
 	r.UnreadyPods = []Component{APIServer} // what cannot be read is not ready (I14)
-	statuses, err := safe.StateListAll[*k8s.StaticPodStatus](ctx, c.COSI)
+	statuses, err := safe.StateListAll[*k8s.StaticPodStatus](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the static pod statuses", err)
 	}
-	defined, err := safe.StateListAll[*k8s.StaticPod](ctx, c.COSI)
+	defined, err := safe.StateListAll[*k8s.StaticPod](ctx, c.State())
 	if err != nil {
 		return unlessAbsent("the static pods", err)
 	}

@@ -19,11 +19,11 @@ type VIP struct {
 func (a Admin) VIPs(ctx context.Context, host string) ([]VIP, error) {
 	var vips []VIP
 	err := a.call(ctx, host, func(ctx context.Context, c *session) error {
-		operators, err := safe.StateListAll[*network.OperatorSpec](ctx, c.COSI)
+		operators, err := safe.StateListAll[*network.OperatorSpec](ctx, c.State())
 		if err != nil {
 			return callError(ctx, "reading the VIPs", host, err)
 		}
-		addresses, err := safe.StateListAll[*network.AddressStatus](ctx, c.COSI)
+		addresses, err := safe.StateListAll[*network.AddressStatus](ctx, c.State())
 		if err != nil {
 			return callError(ctx, "reading the addresses", host, err)
 		}

@@ -92,11 +92,11 @@ func (a Admin) Volumes(ctx context.Context, host string) ([]Volume, error) {
 
 // readVolumes joins what Talos has found on the disks with what its config makes of it.
 func readVolumes(ctx context.Context, c *session, host string) ([]Volume, error) {
-	found, err := safe.StateListAll[*block.DiscoveredVolume](ctx, c.COSI)
+	found, err := safe.StateListAll[*block.DiscoveredVolume](ctx, c.State())
 	if err != nil {
 		return nil, callError(ctx, "listing the partitions", host, err)
 	}
-	used, err := safe.StateListAll[*block.VolumeStatus](ctx, c.COSI)
+	used, err := safe.StateListAll[*block.VolumeStatus](ctx, c.State())
 	if err != nil {
 		return nil, callError(ctx, "listing the volumes", host, err)
 	}
@@ -139,7 +139,7 @@ func lockedToState(ctx context.Context, c *session, status *block.VolumeStatus) 
 	if status.TypedSpec().EncryptionProvider == block.EncryptionProviderNone {
 		return false
 	}
-	config, err := safe.StateGetByID[*block.VolumeConfig](ctx, c.COSI, status.Metadata().ID())
+	config, err := safe.StateGetByID[*block.VolumeConfig](ctx, c.State(), status.Metadata().ID())
 	if err != nil {
 		return status.TypedSpec().EncryptionLockedToState
 	}

@@ -17,7 +17,7 @@ func namespaceOfCRI(namespace common.ContainerdNamespace) *common.ContainerdInst
 // hasImage succeeds if it is as wanted whether a namespace lists the image, with a digest and a size.
 func (n node) hasImage(where *common.ContainerdInstance, name string, want bool) look {
 	return n.call(func(ctx context.Context, c *client.Client) error {
-		stream, err := c.ImageClient.List(ctx, &machine.ImageServiceListRequest{Containerd: where})
+		stream, err := c.ImageService().List(ctx, &machine.ImageServiceListRequest{Containerd: where})
 		found := false
 		for err == nil {
 			var image *machine.ImageServiceListResponse
@@ -42,7 +42,7 @@ func (s suite) imageNamespaces() {
 	s.must("the system has it", n.hasImage(system, image, true))
 	s.must("the pods do not", n.hasImage(pods, image, false))
 	s.eventually("pull it for the pods", n.call(func(ctx context.Context, c *client.Client) error {
-		stream, err := c.ImageClient.Pull(ctx, &machine.ImageServicePullRequest{Containerd: pods, ImageRef: image})
+		stream, err := c.ImageService().Pull(ctx, &machine.ImageServicePullRequest{Containerd: pods, ImageRef: image})
 		for err == nil {
 			_, err = stream.Recv()
 		}
@@ -51,7 +51,7 @@ func (s suite) imageNamespaces() {
 	s.must("the pods have it", n.hasImage(pods, image, true))
 	remove := func(want codes.Code) look {
 		return n.call(func(ctx context.Context, c *client.Client) error {
-			_, err := c.ImageClient.Remove(ctx, &machine.ImageServiceRemoveRequest{Containerd: pods, ImageRef: image})
+			_, err := c.ImageService().Remove(ctx, &machine.ImageServiceRemoveRequest{Containerd: pods, ImageRef: image})
 			return expect(client.StatusCode(err), want, nil)
 		})
 	}

@@ -33,7 +33,7 @@ func (s server) install(version string, stays attendance) {
 	defer cancel()
 	err := s.call(func(ctx context.Context, c *client.Client) error {
 		images := &common.ContainerdInstance{Driver: common.ContainerDriver_CRI, Namespace: common.ContainerdNamespace_NS_SYSTEM}
-		pull, err := c.ImageClient.Pull(ctx, &machine.ImageServicePullRequest{Containerd: images, ImageRef: s.machine.Installer(version)})
+		pull, err := c.ImageService().Pull(ctx, &machine.ImageServicePullRequest{Containerd: images, ImageRef: s.machine.Installer(version)})
 		var pulled *machine.ImageServicePullResponse
 		for err == nil && pulled.GetName() == "" {
 			pulled, err = pull.Recv()
@@ -41,7 +41,7 @@ func (s server) install(version string, stays attendance) {
 		if err != nil {
 			return fmt.Errorf("pull: %w", err)
 		}
-		stream, err := c.LifecycleClient.Upgrade(ctx, &machine.LifecycleServiceUpgradeRequest{
+		stream, err := c.LifecycleService().Upgrade(ctx, &machine.LifecycleServiceUpgradeRequest{
 			Containerd: images, Source: &machine.InstallArtifactsSource{ImageName: pulled.GetName()},
 		})
 		if err != nil {
@@ -68,7 +68,7 @@ func (s server) install(version string, stays attendance) {
 func (s server) awaitInstaller() {
 	s.Helper()
 	s.eventually("no installer runs", s.call(func(ctx context.Context, c *client.Client) error {
-		stream, err := c.LifecycleClient.Upgrade(ctx, &machine.LifecycleServiceUpgradeRequest{})
+		stream, err := c.LifecycleService().Upgrade(ctx, &machine.LifecycleServiceUpgradeRequest{})
 		if err == nil {
 			_, err = stream.Recv()
 		}

@@ -122,11 +122,11 @@ func (s server) wipe() {
 			return err
 		}
 		defer func() { _ = c.Close() }()
-		status, err := safe.StateGetByID[*runtime.MachineStatus](ctx, c.COSI, runtime.MachineStatusID)
+		status, err := safe.StateGetByID[*runtime.MachineStatus](ctx, c.State(), runtime.MachineStatusID)
 		if err != nil {
 			return err
 		}
-		cmdline, err := safe.StateGetByID[*runtime.KernelCmdline](ctx, c.COSI, runtime.KernelCmdlineID)
+		cmdline, err := safe.StateGetByID[*runtime.KernelCmdline](ctx, c.State(), runtime.KernelCmdlineID)
 		if err != nil {
 			return err
 		}

@@ -55,7 +55,7 @@ func (n node) call(do func(context.Context, *client.Client) error) look {
 
 func get[R meta.ResourceWithRD](ctx context.Context, n node, id resource.ID) (r R, err error) {
 	err = n.call(func(ctx context.Context, c *client.Client) error {
-		r, err = safe.StateGetByID[R](ctx, c.COSI, id)
+		r, err = safe.StateGetByID[R](ctx, c.State(), id)
 		return err
 	})(ctx)
 	return r, err
@@ -70,7 +70,7 @@ func exists[R meta.ResourceWithRD](n node, id resource.ID) look {
 
 func list[R meta.ResourceWithRD](ctx context.Context, n node) (all []R, err error) {
 	err = n.call(func(ctx context.Context, c *client.Client) error {
-		found, err := safe.StateListAll[R](ctx, c.COSI)
+		found, err := safe.StateListAll[R](ctx, c.State())
 		all = slices.Collect(found.All())
 		return err
 	})(ctx)

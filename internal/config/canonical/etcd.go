@@ -32,9 +32,9 @@ func EtcdMember(cfg coreconfig.Provider) (_ config.EtcdMemberConfig, image strin
 		return document, document.MemberImage
 	}
 
-	section := &v1alpha1.EtcdConfig{}
+	section := &v1alpha1.EtcdConfig{} //nolint:staticcheck // contracts before 1.15 have only this section
 	if raw := cfg.RawV1Alpha1(); raw != nil && raw.ClusterConfig != nil {
-		section = cmp.Or(raw.ClusterConfig.EtcdConfig, section)
+		section = cmp.Or(raw.ClusterConfig.EtcdConfig, section) //nolint:staticcheck // as above
 	}
 
 	return section, section.ContainerImage
