@@ -254,7 +254,10 @@ func (k *kubernetes) tellPods(ctx context.Context, name string, n talosnode.Node
 		}
 		err := k.api.SetStaticPod(ctx, kubeapi.StaticPod{
 			Node: name, Address: n.NodeIP, Name: pod.Name, Image: pod.Image, NotReady: !pod.Ready(),
-			Annotations: map[string]string{constants.AnnotationStaticPodConfigVersion: pod.ConfigVersion},
+			Annotations: map[string]string{
+				constants.AnnotationStaticPodConfigVersion:  pod.ConfigVersion,
+				constants.AnnotationStaticPodSecretsVersion: pod.SecretsVersion,
+			},
 		})
 		if err != nil {
 			return err

@@ -25,7 +25,8 @@ func (s *machineService) Kubeconfig(_ *emptypb.Empty, stream grpc.ServerStreamin
 	s.system.mu.Lock()
 	cfg := s.system.active()
 	s.system.mu.Unlock()
-	text, err := adminKubeconfig(cfg)
+	admin := cfg.Cluster().AdminKubeconfig()
+	text, err := signKubeconfig(cfg, admin.CommonName(), admin.CertOrganization(), admin.CertLifetime())
 	if err != nil {
 		return fmt.Errorf("error generating kubeconfig: %w", err)
 	}
@@ -36,19 +37,18 @@ func (s *machineService) Kubeconfig(_ *emptypb.Empty, stream grpc.ServerStreamin
 	return stream.Send(&common.Data{Bytes: packed})
 }
 
-// adminKubeconfig signs a client certificate for the group system:masters. The kubeconfig trusts all accepted CAs
+// signKubeconfig signs a client certificate for a user of a group. The kubeconfig trusts all accepted CAs
 // (Talos: pkg/kubeconfig/generate.go).
-func adminKubeconfig(cfg config.Config) ([]byte, error) {
+func signKubeconfig(cfg config.Config, commonName, group string, lifetime time.Duration) ([]byte, error) {
 	issuing, cluster := cfg.K8sAPIServerCAConfig().IssuingCA(), cfg.K8sClusterConfig()
 	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(issuing)
 	if err != nil {
 		return nil, err
 	}
-	admin := cfg.Cluster().AdminKubeconfig()
 	pair, err := x509.NewKeyPair(ca,
-		x509.CommonName(admin.CommonName()),
-		x509.Organization(admin.CertOrganization()),
-		x509.NotAfter(time.Now().Add(admin.CertLifetime())),
+		x509.CommonName(commonName),
+		x509.Organization(group),
+		x509.NotAfter(time.Now().Add(lifetime)),
 		x509.KeyUsage(stdx509.KeyUsageDigitalSignature|stdx509.KeyUsageKeyEncipherment),
 		x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageClientAuth}),
 	)

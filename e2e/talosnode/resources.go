@@ -37,6 +37,7 @@ var sensitiveTypes = map[resource.Type]bool{
 	"OSRootSecrets.secrets.talos.dev":         true,
 	"EtcdRootSecrets.secrets.talos.dev":       true,
 	"KubernetesRootSecrets.secrets.talos.dev": true,
+	"KubernetesSecrets.secrets.talos.dev":     true,
 	network.OperatorSpecType:                  true,
 	k8s.KubeletSpecType:                       true,
 	k8s.APIServerConfigType:                   true,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/secrets"
 )
 
@@ -126,7 +127,22 @@ func (s *system) publishSecrets(cfg config.Config) (versions secretVersions) {
 		root.EtcdEncryptionConfig = document.EtcdEncryptionConfig()
 	}
 	versions.controlPlane = versionOf(s, secrets.NewKubernetesRoot(secrets.KubernetesRootID), func(r *secrets.KubernetesRoot) { *r.TypedSpec() = root })
+	if versions.controlPlane != s.secrets.controlPlane {
+		s.publishKubeconfig(cfg)
+	}
 	return versions
+}
+
+// publishKubeconfig signs the credentials of the controller manager (kubernetes.go). `talosctl rotate-ca` waits for them since 1.15.
+func (s *system) publishKubeconfig(cfg config.Config) {
+	const user = constants.KubernetesControllerManagerOrganization
+
+	text, err := signKubeconfig(cfg, user, user, constants.KubernetesDefaultCertificateValidityDuration)
+	if err != nil { // the controller fails in the same way, and leaves its resource as it was
+		return
+	}
+
+	modify(s, secrets.NewKubernetes(), func(r *secrets.Kubernetes) { r.TypedSpec().ControllerManagerKubeconfig = string(text) })
 }
 
 func joinCertificates(certificates []*x509.PEMEncodedCertificate) (all []byte) {
