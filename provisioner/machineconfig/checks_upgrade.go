@@ -86,11 +86,17 @@ func (c containerdServers) listTables() (names []string) {
 	return names
 }
 
-// checkContainerdTables warns of the settings that containerd silently ignores on Talos 1.15 (hack/release.toml, "Configuration Version 4").
+// checkContainerdTables finds the settings that containerd silently ignores on Talos 1.15 (hack/release.toml, "Configuration Version 4").
+// They stop the upgrade that would lose them. A node that runs 1.15 has nothing to lose, and gets a warning.
 func (k *checker) checkContainerdTables() {
 	isCustomized := k.hasKind("CRICustomizationConfig") || bytes.Contains(k.Data(), []byte(constants.CRICustomizationConfigPart))
 	if !k.atLeast(15) || !isCustomized {
 		return
+	}
+
+	report := k.warn
+	if running, known := parseVersion(k.of().facts.observedVersion); known && running[1] < 15 {
+		report = k.fail
 	}
 
 	s, _ := k.effectiveSettings() // other checks report a config that cannot be read
@@ -107,7 +113,7 @@ func (k *checker) checkContainerdTables() {
 				continue
 			}
 
-			k.warn(inventory.RuleConfigTalos, "repeat these settings in the table "+plugin, "sets [%s] for containerd, which ignores it since Talos 1.15", table)
+			report(inventory.RuleConfigTalos, "repeat these settings in the table "+plugin, "sets [%s] for containerd, which ignores it since Talos 1.15", table)
 			k.moveLastFinding(func(e entry) bool { return e.node.Value == fragment })
 		}
 	}

@@ -35,7 +35,7 @@ func TestWhatTalos115BreaksIsFoundInTheConfigOfANodeThatRuns114(t *testing.T) {
 		"a clean mount path":          {extension("/etc/nut/upsmon.conf"), nil},
 		"IPVS without its module":     {ipvs, []fault{{inventory.RuleConfigIncomplete, inventory.Error}}},
 		"IPVS with its module":        {ipvs + doc("KernelModuleConfig", "name: ip_vs"), nil},
-		"the old table of containerd": {base + doc("CRICustomizationConfig", metrics), []fault{{inventory.RuleConfigTalos, inventory.Warning}}},
+		"the old table of containerd": {base + doc("CRICustomizationConfig", metrics), []fault{{inventory.RuleConfigTalos, inventory.Error}}},
 		"both tables of containerd":   {base + doc("CRICustomizationConfig", metrics+moved), nil},
 	} {
 		config, err := machineconfig.Parse([]byte(c.config))
@@ -56,6 +56,29 @@ func TestWhatTalos115BreaksIsFoundInTheConfigOfANodeThatRuns114(t *testing.T) {
 		if today, upgraded := checkFor("v1.14.9"), checkFor("v1.15.0"); len(today) > 0 || !slices.Equal(upgraded, c.want) {
 			t.Errorf("%s: 1.14 has %v, and 1.15 has %v; want none, and %v", name, today, upgraded, c.want)
 		}
+	}
+}
+
+func TestASettingThatContainerdIgnoresAlreadyStopsNoNodeOfTalos115(t *testing.T) {
+	t.Parallel()
+
+	customization := doc("CRICustomizationConfig", "name: metrics\ncontent: |\n  [metrics]\n    address = \"0.0.0.0:11234\"")
+
+	config, err := machineconfig.Parse([]byte("version: v1alpha1\nmachine: {type: worker}\n" + customization))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var got []inventory.Severity
+
+	for _, f := range config.RunningOn("v1.15.0").Check(inventory.Node{Name: "n", TalosVersion: "v1.15.1"}) {
+		if f.Rule == inventory.RuleConfigTalos {
+			got = append(got, f.Severity)
+		}
+	}
+
+	if !slices.Equal(got, []inventory.Severity{inventory.Warning}) {
+		t.Errorf("the findings are %v, want one warning", got)
 	}
 }
 
