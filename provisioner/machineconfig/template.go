@@ -151,6 +151,9 @@ func misfilled(name string, text []byte, err error, values map[string]any, n inv
 	if function, is := errors.AsType[tooLarge](err); is {
 		return hinted{atLine{line, function.Error()}, "use smaller values"}
 	}
+	if errors.Is(err, errAmbiguousReplacement) {
+		return hinted{atLine{line, errAmbiguousReplacement.Error()}, "rename the file to .tmpl, and pass the expression, the text and then the replacement"}
+	}
 	if r, is := errors.AsType[refusal](err); is {
 		if !bytes.Contains(text, []byte(strconv.Quote(string(r)))) {
 			r = "its message is not shown, because it may contain a secret"

@@ -1,9 +1,11 @@
 package machineconfig
 
 import (
+	"errors"
 	"maps"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	syntax "text/template/parse"
 
@@ -65,19 +67,44 @@ func inSprigOrder(name string, args []any) []any {
 // sproutSuffix marks a call whose types fit both libraries, and whose form is that of sprout.
 const sproutSuffix = "_sprout"
 
-// fromSprout converts the arguments of such calls. Its dig takes no default.
-var fromSprout = map[string]func([]any) []any{
-	"regexReplaceAll":        swapLastTwo,
-	"regexReplaceAllLiteral": swapLastTwo,
-	"dig":                    func(args []any) []any { return slices.Insert(args, max(len(args)-1, 0), nil) },
+// fromSprout converts the arguments of such calls.
+var fromSprout = map[string]func([]any) ([]any, error){
+	"regexReplaceAll":        moveReplacementLast,
+	"regexReplaceAllLiteral": moveReplacementLast,
+	"dig":                    addNoDefault,
 }
 
-func swapLastTwo(args []any) []any {
+// errAmbiguousReplacement keeps a guess out of a machine config.
+var errAmbiguousReplacement = errors.New("the fixed text of regexReplaceAll may be the replacement, as in today's topf, or the text to search")
+
+// moveReplacementLast takes the fixed text for the replacement, where sprig would only return that text or the value.
+func moveReplacementLast(args []any) ([]any, error) {
 	if len(args) != 3 {
-		return args
+		return args, nil
 	}
 
-	return []any{args[0], args[2], args[1]}
+	expression, _ := args[0].(string)
+	fixed, _ := args[1].(string)
+
+	if matcher, err := regexp.Compile(expression); err == nil && matcher.MatchString(fixed) && matcher.ReplaceAllLiteralString(fixed, "") != "" {
+		return nil, errAmbiguousReplacement
+	}
+
+	return []any{args[0], args[2], args[1]}, nil
+}
+
+// addNoDefault fills the place of sprig's default, unless the call has something there that is no key, such as "" or 0.
+func addNoDefault(args []any) ([]any, error) {
+	last := len(args) - 1
+	if last < 1 {
+		return args, nil
+	}
+
+	if key, _ := args[last-1].(string); key == "" {
+		return args, nil
+	}
+
+	return slices.Insert(args, last, nil), nil
 }
 
 // markSproutCall renames a command of a pipeline that has the form of sprout.
@@ -113,7 +140,14 @@ func (b *budget) addSproutCalls(functions map[string]any, file string) {
 		functions[name+sproutSuffix] = call
 
 		if filepath.Ext(file) == ".tpl" {
-			functions[name+sproutSuffix] = func(args ...any) (any, error) { return call(convert(args)...) }
+			functions[name+sproutSuffix] = func(args ...any) (any, error) {
+				converted, err := convert(args)
+				if err != nil {
+					return nil, err
+				}
+
+				return call(converted...)
+			}
 		}
 	}
 }
