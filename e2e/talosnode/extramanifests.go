@@ -6,6 +6,7 @@ import (
 
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/redactable"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 )
 
@@ -41,12 +42,17 @@ func (s *system) addExtraManifests(cfg config.Provider, manifests map[string][]k
 func (s *system) loadManifest(m k8s.ExtraManifest) ([]k8s.SingleManifest, error) {
 	text := m.InlineManifest
 	if m.URL != "" {
+		logged := m.URL
+		if s.act.redactsURLs {
+			logged, _ = redactable.RedactURL(m.URL)
+		}
+
 		var found bool
 		if text, found = s.node.cfg.Manifests[m.URL]; !found {
-			return nil, fmt.Errorf("error downloading %q: bad response code: 404", m.URL)
+			return nil, fmt.Errorf("error downloading %q: bad response code: 404", logged)
 		}
 		s.mu.Lock()
-		s.logController(levelInfo, extraManifestController, fmt.Sprintf("downloaded manifest %q", m.URL), "")
+		s.logController(levelInfo, extraManifestController, fmt.Sprintf("downloaded manifest %q", logged), "")
 		s.mu.Unlock()
 	}
 	items, err := parseManifest(text)

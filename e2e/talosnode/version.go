@@ -53,6 +53,8 @@ type behaviour struct {
 	// etcdController means that etcd only becomes a service, and its image is only pulled, once the node has data, is bootstrapped
 	// or joins. Until then, only its EtcdMembershipStatus exists.
 	etcdController bool
+	// redactsURLs means that the log has a manifest's URL without its password and its query.
+	redactsURLs bool
 }
 
 // behaviours are sorted from new to old.
@@ -60,6 +62,7 @@ var behaviours = []behaviour{
 	{
 		from: 15, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, unattended: true, noRebootMode: true,
 		wipesInMaintenance: true, healthNeedsFlannel: true, dropsWiped: true, resetsDirectories: true, removesHolders: true, etcdController: true,
+		redactsURLs: true,
 	},
 	{from: 14, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, unattended: true, noRebootMode: true, wipesInMaintenance: true, healthNeedsFlannel: true, dropsWiped: true, resetsDirectories: true, removesHolders: true},
 	{from: 13, apid: true, versionResource: true, persistentResource: true, cmdlineResource: true, wipesInMaintenance: true, dropsWiped: true},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
 	"github.com/talos-provision/provision/e2e/talosnode"
@@ -44,6 +45,35 @@ func TestTheBootLogIsNotReadOnceEtcdHasBeenStarted(t *testing.T) {
 		}
 		if read := slices.Contains(node.seen(), "machined"); read != want {
 			t.Errorf("with etcd in the state %q, the log of machined was read: %t, want %t", etcd, read, want)
+		}
+	}
+}
+
+func TestAFailedVolumeWithATPMKeyStopsTheBootSinceTalosWaitsForIt(t *testing.T) {
+	t.Parallel()
+
+	for _, c := range []struct {
+		version string
+		key     block.EncryptionKeyType
+		want    bool
+	}{
+		{"v1.14.8", block.EncryptionKeyTPM, false},
+		{"v1.14.9", block.EncryptionKeyTPM, true},
+		{"v1.15.0", block.EncryptionKeyTPM, true},
+		{"v1.15.0", block.EncryptionKeyNodeID, false},
+	} {
+		volume := block.NewVolumeConfig(block.NamespaceName, "u-data")
+		volume.TypedSpec().Encryption.Keys = []block.EncryptionKey{{Type: c.key}}
+
+		status := block.NewVolumeStatus(block.NamespaceName, "u-data")
+		status.TypedSpec().Phase = block.VolumePhaseFailed
+
+		resources := append(machineIn(runtime.MachineStageBooting, "S-1"), volume, status)
+		f := &fake{ca: newCA(t), machine: &member{version: c.version}, resources: resources}
+
+		r := adminOf(t, f.ca, f.start(t)).Inspect(t.Context(), "127.0.0.1")
+		if volumes := r.Stall.Volumes; r.Err != nil || len(volumes) != 1 || volumes[0].StopsBoot != c.want {
+			t.Errorf("with a %s key on %s, the volumes are %+v, %v; want one with StopsBoot %t", c.key, c.version, volumes, r.Err, c.want)
 		}
 	}
 }

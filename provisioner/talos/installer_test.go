@@ -10,6 +10,7 @@ import (
 
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/resource/meta"
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	configpb "github.com/siderolabs/talos/pkg/machinery/api/resource/config"
 	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
@@ -95,9 +96,12 @@ type lifecycle struct {
 	err  error
 	// hang is called before the stream would end.
 	hang func(context.Context)
+	// driver is the containerd of the last call.
+	driver common.ContainerDriver
 }
 
 func (l *lifecycle) Upgrade(r *machine.LifecycleServiceUpgradeRequest, stream grpc.ServerStreamingServer[machine.LifecycleServiceUpgradeResponse]) error {
+	l.driver = r.GetContainerd().GetDriver()
 	_ = l.node.called("install " + r.GetSource().GetImageName())
 	send := func(p *machine.LifecycleServiceInstallProgress) error {
 		return stream.Send(&machine.LifecycleServiceUpgradeResponse{Progress: p})

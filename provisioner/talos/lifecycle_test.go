@@ -10,7 +10,9 @@ import (
 
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/google/go-cmp/cmp"
+	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -65,6 +67,30 @@ func TestIssue575TheInstallerDoesNotReboot(t *testing.T) {
 	// The image is pulled first, because one that was pulled hours ago may be deleted.
 	if diff := cmp.Diff([]string{"pull CRI/NS_SYSTEM " + installer, "install " + installer + pinned}, n.machine.seen()); diff != "" {
 		t.Errorf("calls (-want +got):\n%s", diff)
+	}
+}
+
+func TestUnderSELinuxTheInstallerRunsInTheContainerdInMemory(t *testing.T) {
+	t.Parallel()
+
+	for state, want := range map[runtime.SELinuxState]common.ContainerDriver{
+		runtime.SELinuxStateEnforcing:  common.ContainerDriver_CONTAINERD,
+		runtime.SELinuxStatePermissive: common.ContainerDriver_CRI,
+	} {
+		security := runtime.NewSecurityStateSpec(runtime.NamespaceName)
+		security.TypedSpec().SELinuxState = state
+
+		n := newNode(t, "v1.15.0", noArgs)
+		n.resources = append(n.resources, security)
+
+		if err := n.admin(t).Upgrade(t.Context(), "127.0.0.1", upgradeBy(talos.Lifecycle)); err != nil {
+			t.Fatal(err)
+		}
+
+		pull := n.machine.seen()[0]
+		if pull != "pull "+want.String()+"/NS_SYSTEM "+installer || n.lifecycle.driver != want {
+			t.Errorf("if SELinux is %s, the node gets %q and installs in %s, want %s", state, pull, n.lifecycle.driver, want)
+		}
 	}
 }
 

@@ -16,7 +16,17 @@ import (
 
 func TestI14AManifestThatANodeCouldNotLoadIsNamed(t *testing.T) {
 	t.Parallel()
-	const host, version = "127.77.3.43", "v1.14.1"
+
+	for version, host := range map[string]string{"v1.14.1": "127.77.3.43", "v1.15.0": "127.77.3.143"} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			wantMissingManifestsNamed(t, host, version)
+		})
+	}
+}
+
+func wantMissingManifestsNamed(t *testing.T, host, version string) {
+	t.Helper()
 	const documents = `
 ---
 {apiVersion: v1alpha1, kind: KubeExternalManifestConfig, name: cni, url: "https://example.test/moved.yaml"}
@@ -42,7 +52,7 @@ func TestI14AManifestThatANodeCouldNotLoadIsNamed(t *testing.T) {
 		t.Errorf("the downloaded manifest is not among %v", objects)
 	}
 	// Talos keeps the objects of the old URL under the same name.
-	swapped := strings.NewReplacer("moved.yaml", "csi.yaml", "csi.yaml", "typo.yaml").Replace(documents)
+	swapped := strings.NewReplacer("moved.yaml", "csi.yaml", "csi.yaml", "typo.yaml?token=secret").Replace(documents)
 	admin.Confirm = func(identity.Facts) error { return nil }
 	if err := admin.Reconfigure(t.Context(), host, append(base, swapped...), talos.ApplyNow, 0); err != nil {
 		t.Fatal(err)
