@@ -22,8 +22,8 @@ func bootWithAnAbsentFile(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	enter(l, "until "+talosctl+"logs machined | grep -A 5 'failed, rebooting'; do sleep 2; done")
 
 	// provision does not look for a failed task on a node that has this service.
-	if services := shell(l, talosctl+"services"); strings.Contains(services, "etcd") {
-		t.Errorf("Talos has started etcd, although its boot has stopped:\n%s", services)
+	if services := shell(l, talosctl+"services"); strings.Contains(services, "trustd") {
+		t.Errorf("Talos has started trustd, although its boot has stopped:\n%s", services)
 	}
 	wantOutput(t, l, "provision cluster health prod", 1, "writeUserFiles", "file must exist")
 }

@@ -35,16 +35,16 @@ func (m *logRecorder) Logs(r *machine.LogsRequest, _ machine.MachineService_Logs
 	return m.called(r.GetId())
 }
 
-func TestTheBootLogIsNotReadOnceEtcdHasBeenStarted(t *testing.T) {
+func TestTheBootLogIsReadUntilTheLastTaskHasBegunEvenIfEtcdRuns(t *testing.T) {
 	t.Parallel()
-	for etcd, want := range map[string]bool{"": true, "Preparing": false} {
-		node := &logRecorder{member{etcd: etcd}}
+	for trustd, want := range map[bool]bool{false: true, true: false} {
+		node := &logRecorder{member{etcd: "Running", trustd: trustd}}
 		f := &fake{ca: newCA(t), machine: node, resources: machineIn(runtime.MachineStageBooting, "S-1")}
 		if r := adminOf(t, f.ca, f.start(t)).Inspect(t.Context(), "127.0.0.1"); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 		if read := slices.Contains(node.seen(), "machined"); read != want {
-			t.Errorf("with etcd in the state %q, the log of machined was read: %t, want %t", etcd, read, want)
+			t.Errorf("with trustd %t, the log of machined was read: %t, want %t", trustd, read, want)
 		}
 	}
 }

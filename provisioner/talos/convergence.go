@@ -143,9 +143,9 @@ func condense(text string) string {
 }
 
 // readBootTasks reads up to a megabyte, and a control plane is booting for as long as it waits for the others. So it leaves
-// out a node that is known to have the etcd service, which only the last task adds (StartAllServices).
+// out a node that is known to have trustd (StartAllServices). etcd proves nothing, because Talos 1.15 starts it beside the tasks.
 func (r *Running) readBootTasks(ctx context.Context, c *session) error {
-	if r.Stage != runtime.MachineStageBooting.String() || r.Etcd.ID != "" {
+	if r.Stage != runtime.MachineStageBooting.String() || r.HasTrustd {
 		return nil
 	}
 	log, err := readLog(ctx, c, "machined", -1) // it also has a line for each API call

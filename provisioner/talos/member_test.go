@@ -30,6 +30,8 @@ type member struct {
 	version string
 	// etcd is the state of the etcd service. If it is empty, there is none.
 	etcd string
+	// trustd adds that service.
+	trustd bool
 	// efiVariable is the content of every EFI variable. Without one, the answer is efiErr, or that there is none.
 	efiVariable []byte
 	efiErr      error
@@ -67,6 +69,9 @@ func (m *member) ServiceList(context.Context, *emptypb.Empty) (*machine.ServiceL
 			Id: "etcd", State: m.etcd, Health: &machine.ServiceHealth{Unknown: true},
 			Events: &machine.ServiceEvents{Events: []*machine.ServiceEvent{{Msg: "Starting"}, {Msg: "Running pre state"}}},
 		})
+	}
+	if m.trustd {
+		list = append(list, &machine.ServiceInfo{Id: "trustd", State: "Running"})
 	}
 	return &machine.ServiceListResponse{Messages: []*machine.ServiceList{{Services: list}}}, nil
 }

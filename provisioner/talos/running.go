@@ -62,6 +62,8 @@ type Running struct {
 	Etcd Etcd
 	// KubeletUp means that the kubelet runs and passes its health check.
 	KubeletUp bool
+	// HasTrustd means that a control plane has reached the last task of its boot, which adds that service.
+	HasTrustd bool
 	// Crashes are the services that have crashed and not recovered.
 	Crashes []Crash
 	// Failures are the controllers and boot tasks that fail now, and Diagnostics the warnings of Talos' own checks.

@@ -70,6 +70,8 @@ func (r *Running) readServices(ctx context.Context, c *session) error {
 		switch s.ID {
 		case "etcd":
 			r.Etcd = Etcd{Service: s, State: s.State, Message: s.Message, Waiting: s.State == "Preparing"}
+		case "trustd":
+			r.HasTrustd = true
 		case string(Kubelet):
 			r.KubeletUp = s.State == "Running" && s.HealthKnown && s.Healthy
 		}
