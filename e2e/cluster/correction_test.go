@@ -10,7 +10,11 @@ import (
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 )
 
-const installProd = "sudo provision install --cluster k8s-prod --yes"
+const (
+	installProd = "sudo provision install --cluster k8s-prod --yes"
+	// installContinues is the step that the condition has for an installation that has failed.
+	installContinues = "`sudo provision install --cluster k8s-prod` continues"
+)
 
 // prepareRack follows the README until a control plane and a worker wait for their configs.
 func prepareRack(l *taloslab.Lab, readme []string, kubernetesVersion string) {
@@ -41,10 +45,10 @@ func TestARerunCorrectsTheKubernetesVersionOfANewCluster(t *testing.T) {
 	taloslab.Run(t, 20*time.Minute, func(l *taloslab.Lab) {
 		prepareRack(l, readme, taloslab.NewKubernetes+"3")
 		l.SetKeys("provision.yaml", "budgets: {installTimeout: 40s, readyTimeout: 40s}\n")
-		wantOutput(t, l, installProd, 1)
+		wantOutput(t, l, installProd, 1, "kubernetesVersion")
 
 		l.SetKeys("nodes/k8s-prod/_defaults.yaml", "kubernetesVersion: "+taloslab.NewKubernetes+"\n")
-		wantOutput(t, l, "sudo provision plan", 0, "next: provision install --cluster k8s-prod")
+		wantOutput(t, l, "sudo provision plan", 0, installContinues)
 		wantRerunToReachReady(l)
 	})
 }
@@ -66,7 +70,7 @@ func TestARerunCorrectsTheFlagThatANewAPIServerRejects(t *testing.T) {
 		enter(l, export+" && talosctl logs controller-runtime --nodes 10.40.0.11")
 
 		l.WriteFile(file, patch+"event-ttl: 2h\n")
-		wantOutput(t, l, "sudo provision plan", 0, "next: provision install --cluster k8s-prod")
+		wantOutput(t, l, "sudo provision plan", 0, installContinues)
 		wantRerunToReachReady(l)
 	})
 }
@@ -82,7 +86,7 @@ func TestARerunCorrectsTheMirrorOfANewCluster(t *testing.T) {
 		prepareRack(l, readme, taloslab.NewKubernetes)
 		enter(l, "sed -i s/:5000/:5009/ "+file)
 		l.SetKeys("provision.yaml", "budgets: {installTimeout: 40s, readyTimeout: 40s}\n")
-		wantOutput(t, l, installProd, 1, "registry.k8s.io/etcd", "connection refused")
+		wantOutput(t, l, installProd, 1, "ghcr.io/siderolabs/kubelet", "connection refused")
 
 		enter(l, "sed -i s/:5009/:5000/ "+file)
 		wantRerunToReachReady(l)

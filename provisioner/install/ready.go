@@ -293,6 +293,10 @@ func (jn *join) explainStall(timeout time.Duration) *Failure {
 	}
 
 	work := "make the registry or its mirror reachable from the node, or correct them in the machine config"
+	if stall.Pull.IsUnknownImage() {
+		work = "correct the version in that image's name, such as kubernetesVersion, or add the image to your mirror"
+	}
+
 	if stall.IsAtVolume() {
 		work = "reattach or replace the disk of that volume, or correct the volume in the machine config"
 	}

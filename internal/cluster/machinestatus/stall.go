@@ -47,6 +47,9 @@ func (p Pull) String() string {
 	return "its service " + p.Service + " cannot pull " + p.Image + ": " + p.Error
 }
 
+// IsUnknownImage reports whether the registry has answered, and lacks the image. Talos only passes on containerd's text for that.
+func (p Pull) IsUnknownImage() bool { return strings.HasSuffix(p.Error, ": not found") }
+
 // IsAtVolume reports whether a failed volume holds the boot up.
 func (s Stall) IsAtVolume() bool {
 	return slices.ContainsFunc(s.Volumes, func(v Volume) bool { return v.StopsBoot })
