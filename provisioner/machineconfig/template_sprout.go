@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 	syntax "text/template/parse"
 
 	"github.com/go-sprout/sprout/registry/checksum"
@@ -93,7 +94,7 @@ func moveReplacementLast(args []any) ([]any, error) {
 	return []any{args[0], args[2], args[1]}, nil
 }
 
-// addNoDefault fills the place of sprig's default, unless the call has something there that is no key, such as "" or 0.
+// addNoDefault splits the keys, and fills the place of sprig's default, unless the call has something there that is no key, such as "" or 0.
 func addNoDefault(args []any) ([]any, error) {
 	last := len(args) - 1
 	if last < 1 {
@@ -104,8 +105,24 @@ func addNoDefault(args []any) ([]any, error) {
 		return args, nil
 	}
 
-	return slices.Insert(args, last, nil), nil
+	var keys []any
+
+	for _, arg := range args[:last] {
+		path, isText := arg.(string)
+		if !isText {
+			return args, nil
+		}
+
+		for key := range strings.SplitSeq(markDots.Replace(path), "\x00") {
+			keys = append(keys, key)
+		}
+	}
+
+	return append(keys, nil, args[last]), nil
 }
+
+// markDots finds the dots at which sprout splits a key (splitKeysWithEscapes in its registry/maps).
+var markDots = strings.NewReplacer(`\\`, `\`, `\.`, ".", ".", "\x00")
 
 // markSproutCall renames a command of a pipeline that has the form of sprout.
 func markSproutCall(pipe *syntax.PipeNode, i int) {

@@ -14,6 +14,7 @@ func TestATemplateOfTopfHasTheNamesAndTheOrderOfSprout(t *testing.T) {
 		`{{ .data | hasKey "mtu" }} {{ .data | pick "mtu" }} {{ .data.zones | append "z" | without "x" }}`:            "true map[mtu:9000] [y z]",
 		`{{ .ip | regexSplit "[.]" 2 }} {{ .name | regexReplaceAll "^n" "w" }} {{ regexReplaceAll "^n" "w" .name }}`:  "[10 20.0.11] w1 w1",
 		`{{ dig "net" "vlan" .data | default 1 }} {{ dig "x" "y" .data | default 1 }} {{ .data | dig "mtu" }}`:        "7 1 9000",
+		`{{ .data | dig "net.vlan" | default 1 }} {{ dict "a.b" 2 | dig "a\\.b" }}`:                                   "7 2",
 		// An older topf has sprig.
 		`{{ get .data "mtu" }} {{ regexReplaceAll "^n" .name "w" }} {{ dig "net" "x" 1 .data }}`:                      "9000 w1 1",
 		`{{ dig "mtu" 0 .data | default 1 }} {{ dig "mtu" "" .data | default 1 }} {{ dig "x" "" .data | default 1 }}`: "9000 9000 1",

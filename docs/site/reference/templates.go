@@ -42,7 +42,7 @@ as in ~get "labels" .Node.Data | toYAML~.
 
 Two functions take the same types in both libraries, so a ~.tpl~ file gets sprout's meaning by the form of the call. ~regexReplaceAll~ does if a
 fixed replacement comes before the value. If the expression matches a part of that fixed text, both meanings make sense, and validation rejects the call.
-~dig~ takes no default if it has one key, or if it is piped into ~default~ and its last key is a text that is not empty.
+~dig~ takes no default if it has one key, or if it is piped into ~default~ and its last key is a text that is not empty. A dot then separates keys, as in ~dig "labels.team" .Data~.
 
 A patch with the comment ~# topf:redact~ is secret as a whole, so ~config diff~ shows none of its values.
 `
