@@ -120,10 +120,13 @@ func (j *judge) tellDocuments(p part, documents []document, clash map[string][]s
 	}
 	o, _ := p.first(at(kinds[0], "kind").isKeyOf)
 	why := "this config has " + itOrThem(kinds) + " as v1alpha1 keys"
+	instead := patches.ToLegacy(roots, j.shows(p))
 	if j.versionKnown && !j.atLeast(kindSince[kinds[0]]) {
 		why = "Talos " + j.node.TalosVersion + " does not support " + itOrThem(kinds)
+	} else { // a migration needs a config that is valid
+		instead = j.offerMigration("to use documents, move this patch away until you have run", instead)
 	}
-	j.refuse(o, fmt.Sprintf("%s cannot be used: %s", strings.Join(slices.Compact(kinds), ", "), why), j.offerMigration("to use documents, run", patches.ToLegacy(roots, j.shows(p))))
+	j.refuse(o, fmt.Sprintf("%s cannot be used: %s", strings.Join(slices.Compact(kinds), ", "), why), instead)
 	return true
 }
 
