@@ -16,6 +16,11 @@ const (
 // NetworkFromPatches as Node.NetworkFrom leaves hostname and network of a generated config to its patches.
 const NetworkFromPatches = "patches"
 
+// GeneratesNetwork reports whether the node's network fields, such as ntp, reach its machine config.
+func (n Node) GeneratesNetwork() bool {
+	return n.GeneratesConfig() && n.NetworkFrom != NetworkFromPatches
+}
+
 // The values of Node.LegacySections that are generated from values of the node.
 const (
 	LegacyInterfaces = legacy.Interfaces

@@ -56,3 +56,15 @@ func TestTheStepsForANodeThatGetsNoTimeAfterItsUpgradeEndAtReady(t *testing.T) {
 	s.provision("resume", "--yes").says(t, exitDone)
 	s.allRun("v1.14.1")
 }
+
+func TestTheTimeServerThatThePlanAdvisesReachesNodesWhosePatchesConfigureTheNetwork(t *testing.T) {
+	t.Parallel()
+
+	s := newRenderedSite(t, fleet.Config{Clusters: oneAndTwoWorkers, TalosVersion: "v1.13.9"}, "v1.35.0", "")
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosVersion: v1.13.9", "networkFrom: patches\ntalosVersion: v1.14.1")
+
+	s.provision("upgrade", "--dry-run", "--no-drain", "--single-node", "--running-kubernetes", "v1.35.0").says(t, exitDone, "machine.time.servers")
+
+	put(t, s.Fleet, "p.yaml", "machine: {time: {servers: [10.0.0.1]}}\n")
+	s.provision("config", "diff").says(t, exitFailed, "machine.time.servers")
+}

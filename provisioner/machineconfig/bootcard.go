@@ -59,7 +59,7 @@ func (s Source) readKeeping(n inventory.Node) (Config, []part, error) {
 	if w, _ := n.Network(); !w.NeedsBootCard() {
 		return s.read(n)
 	}
-	s.inputs = &inputs{source: s, node: n, templates: n.GeneratesConfig() && n.NetworkFrom != inventory.NetworkFromPatches, files: map[string]unique.Handle[string]{}}
+	s.inputs = &inputs{source: s, node: n, templates: n.GeneratesNetwork(), files: map[string]unique.Handle[string]{}}
 	c, parts, err := s.read(n)
 	if s.inputs.complete = true; err == nil && s.inputs.templates {
 		c.text.inputs = s.inputs

@@ -64,7 +64,7 @@ func checkBootConfig(ctx context.Context, reader rolloutapi.ConfigReader, n Plan
 		}
 	}
 	if len(faults) == 0 {
-		return slices.Concat(noteNewWarnings(stored, n), noteNTS(stored, n))
+		return slices.Concat(noteNewWarnings(stored, n), noteNTS(reader, stored, n))
 	}
 	node, wanted := reader.WantedConfig(n.Host)
 	findings := make([]Finding, 0, len(faults))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
+	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -41,7 +42,7 @@ func noteNewWarnings(stored machineconfig.Config, n PlanNode) (notes []Finding) 
 var firstWithNTS = Version{Major: 1, Minor: 14}
 
 // noteNTS is a note, because only the node could try the port.
-func noteNTS(stored machineconfig.Config, n PlanNode) []Finding {
+func noteNTS(reader rolloutapi.ConfigReader, stored machineconfig.Config, n PlanNode) []Finding {
 	crosses := n.Version.compareMinor(firstWithNTS) < 0 && n.Stops[len(n.Stops)-1].compareMinor(firstWithNTS) >= 0
 	hasDefault := slices.Equal(n.machine.Details.TimeServers, []string{constants.DefaultNTPServer})
 
@@ -51,8 +52,13 @@ func noteNTS(stored machineconfig.Config, n PlanNode) []Finding {
 
 	const text = "since Talos 1.14 it asks its default time server, %s, by NTS, which needs TCP port 4460 and fails where a router intercepts NTP"
 
+	setting := "`machine.time.servers` in a patch"
+	if node, _ := reader.WantedConfig(n.Host); node.GeneratesNetwork() {
+		setting = "`ntp` in the inventory"
+	}
+
 	note := Find(CodeConfigWarning, n.Node, text, constants.DefaultNTPServer)
-	note.Hint = "if your network blocks that, set `ntp` in the inventory to another server, and apply that before the upgrade"
+	note.Hint = "if your network blocks that, set " + setting + " to another server, and apply that before the upgrade"
 
 	return []Finding{note}
 }
