@@ -66,6 +66,7 @@ seabios /usr/share/seabios/bios-256k.bin
 ipxe-qemu /usr/lib/ipxe/qemu/pxe-virtio.rom
 iproute2 ip
 nftables nft
+iptables xtables-nft-multi
 snmp snmpset
 wakeonlan wakeonlan
 sudo sudo

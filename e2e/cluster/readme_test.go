@@ -19,7 +19,7 @@ func TestTheReadmeTakesRealTalosFromPoweredOffToReady(t *testing.T) {
 	slow(t)
 	t.Parallel()
 	commands := lab.ReadmeCommands(t, "../../README.md", false)
-	taloslab.Run(t, 30*time.Minute, func(l *taloslab.Lab) {
+	taloslab.RunWithFlannel(t, 30*time.Minute, func(l *taloslab.Lab) {
 		rack := l.StartRack(4)
 		for _, command := range commands {
 			enter(l, command)
@@ -48,6 +48,7 @@ func TestTheReadmeTakesRealTalosFromPoweredOffToReady(t *testing.T) {
 		}
 		l.AwaitReady(lab.Folder+"/k8s-prod.kubeconfig", 3, 1)
 		awaitControlPlanes(l, "node-01", "node-02", "node-03")
+		enter(l, "kubectl --kubeconfig k8s-prod.kubeconfig -n kube-system rollout status --timeout 3m daemonset/kube-flannel deployment/coredns")
 		enter(l, "provision cluster health k8s-prod")
 		enter(l, "provision config diff --cluster k8s-prod")
 		reinstallWorker(t, l, rack.Nodes[3])
@@ -106,7 +107,9 @@ func fitToTheLab(l *taloslab.Lab, command, kubernetes string) {
 	if strings.HasPrefix(command, "provision cluster init") {
 		patches := l.Patches(l.Contract())
 		l.WriteFile("configs/k8s-prod/all/lab.yaml", patches.Container)
-		l.WriteFile("configs/k8s-prod/controlplane/lab.yaml", patches.ControlPlane)
+		if patches.ControlPlane != "" {
+			l.WriteFile("configs/k8s-prod/controlplane/lab.yaml", patches.ControlPlane)
+		}
 		if !l.NoCNI {
 			l.WriteFile("configs/k8s-prod/controlplane/lab-cni.yaml", patches.CNI)
 		}

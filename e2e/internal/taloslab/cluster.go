@@ -164,9 +164,6 @@ func (c *Cluster) generate() {
 	if c.OwnCNI {
 		needed.CNI = ""
 	}
-	if c.lab.services {
-		needed.ControlPlane = ""
-	}
 	flags := c.patchFlag("--config-patch", "container", needed.Container) +
 		c.patchFlag("--config-patch", "test", c.Patch) +
 		c.patchFlag("--config-patch-control-plane", "controlplane", needed.ControlPlane) +

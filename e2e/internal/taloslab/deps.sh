@@ -13,8 +13,9 @@
 #   images/      a file tree for each image that needs more of this Debian than base/
 #
 # Without an argument, it builds only the product's default version of Talos, and its talosctl in ../talosctl.
-# The argument "cluster" adds the two minor versions before that, and a database:
+# The argument "cluster" adds the two minor versions before that, Flannel, and a database:
 #
+#   flannel/         a file tree for Flannel's image in image/, and its CNI plugins in cni/
 #   cloudnative-pg/  the operator, and the manifest of its release
 #   postgresql/      a file tree with PostgreSQL of conda-forge, for its image
 #
@@ -37,6 +38,8 @@ PREVIOUS_TALOS=v1.14.1
 BROKEN_TALOS=v1.14.3
 LEGACY_TALOS=v1.13.9
 POSTGRESQL=18.6
+FLANNEL=github.com/flannel-io/flannel@v0.29.0
+FLANNEL_CNI=github.com/flannel-io/cni-plugin@v1.2.0
 # Talos 1.13 and 1.14 are written for this kernel series, and for a newer udev and xfsprogs than Debian 12 has.
 KERNEL=6.18
 SUITE=trixie
@@ -166,6 +169,32 @@ postgresql() {
 	chmod -R a+rX "$2"
 }
 
+# flannel FOLDER builds from a copy without two backends: one needs a cloud's SDK, and the other cgo.
+# flanneld calls nft, and also iptables, to remove old rules.
+flannel() {
+	local copy=$1/source image=$1/image library
+	say "building $FLANNEL, which takes minutes the first time"
+	go mod download -C / $FLANNEL
+	cp -r --no-preserve=mode "$(go env GOMODCACHE)/$FLANNEL" "$copy"
+	sed -i -E '/backend\/(tencentvpc|udp)"$/d' "$copy/main.go"
+
+	CGO_ENABLED=0 go build -C "$copy" -trimpath -buildvcs=false -ldflags '-s -w' -o "$image/opt/bin/flanneld" .
+	CGO_ENABLED=0 go build -C "$copy" -trimpath -buildvcs=false -ldflags '-s -w' -o "$image/opt/bin/install-conf" ./cmd/install_conf
+	rm -rf "$copy"
+
+	install -D -t "$image/usr/bin" /usr/sbin/{nft,xtables-nft-multi}
+	ln -s xtables-nft-multi "$image/usr/bin/iptables"
+	ln -s xtables-nft-multi "$image/usr/bin/ip6tables"
+	ln -s busybox "$image/usr/bin/cp"
+	for library in $(ldd /usr/sbin/{nft,xtables-nft-multi} | grep -oE '\s/(usr/)?lib\S*'); do
+		install -D "$library" "$image/usr${library#/usr}"
+	done
+
+	CGO_ENABLED=0 GOBIN=$1/cni go install -trimpath $FLANNEL_CNI
+	mv "$1/cni/cni-plugin" "$1/cni/flannel"
+	conda "$1/cni" lib/cni/portmap "${RUNTIME[@]}"
+}
+
 # The real image of the kubelet is a Debian (Dockerfile of siderolabs/kubelet), so it has dash, getent and perl-base. kube-proxy calls nft.
 images() {
 	local library
@@ -266,6 +295,7 @@ if [ "${1:-}" = cluster ] || [ "${1:-}" = vm ]; then
 	ensure_built "talos/$PREVIOUS_TALOS" talos talos-1.14 $PREVIOUS_TALOS
 fi
 if [ "${1:-}" = cluster ]; then
+	ensure flannel "$FLANNEL $FLANNEL_CNI ${RUNTIME[*]}" flannel
 	ensure_built etcd/3.6 etcd etcd-3.6
 	ensure_built "talos/$LEGACY_TALOS" talos talos-1.13 $LEGACY_TALOS
 	ensure_built cloudnative-pg cloudnative_pg cloudnative-pg

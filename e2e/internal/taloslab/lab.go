@@ -49,6 +49,8 @@ type Lab struct {
 	t testing.TB
 	// services is true if clusters get the real kube-proxy and CoreDNS.
 	services bool
+	// flannel is true if they keep Talos' manifests for it.
+	flannel bool
 	// programs is the folder of deps.sh, and cgroup the group below which each boot gets its own.
 	programs, cgroup string
 	// registry is the one of the containers.
@@ -78,10 +80,27 @@ func RunWithServices(t testing.TB, limit time.Duration, test func(*Lab)) {
 	run(t, TalosVersion, TalosVersion, limit, "coredns", "make deps", withServices(test), "app")
 }
 
-// RunWithDatabase is RunWithServices with TalosVersion or PreviousTalos, and with the images for StartDatabase.
+// RunWithFlannel is RunWithServices with Talos' default CNI in place of the lab's.
+func RunWithFlannel(t testing.TB, limit time.Duration, test func(*Lab)) {
+	t.Helper()
+	run(t, TalosVersion, TalosVersion, limit, "flannel", "make deps-cluster", withFlannel(test), "app")
+}
+
+// RunWithDatabase is RunWithFlannel with TalosVersion or PreviousTalos, and with the images for StartDatabase.
 func RunWithDatabase(t testing.TB, talos string, limit time.Duration, test func(*Lab)) {
 	t.Helper()
-	run(t, talos, TalosVersion, limit, "postgresql", "make deps-cluster", withServices(test), "app")
+	run(t, talos, TalosVersion, limit, "postgresql", "make deps-cluster", withFlannel(test), "app")
+}
+
+func withFlannel(test func(*Lab)) func(*Lab) {
+	return func(l *Lab) {
+		l.NoCNI = true
+		l.services = true
+		l.flannel = true
+
+		l.Shell(fmt.Sprintf("install -o %d -g %[1]d %s/flannel/cni/* %s/opt/cni/bin/", nodeRoot, l.programs, rootfs))
+		test(l)
+	}
 }
 
 func withServices(test func(*Lab)) func(*Lab) {

@@ -59,6 +59,8 @@ func (l *Lab) writeProgram(layer *layerWriter, name, tag string) error {
 		return l.writePostgres(layer)
 	case name == "coredns":
 		return layer.copyFile(file, filepath.Join(l.programs, "coredns", name))
+	case name == "flannel":
+		return layer.AddFS(os.DirFS(filepath.Join(l.programs, name, "image")))
 	case name == "kubelet":
 		return errors.Join(l.writeTools(layer, name), layer.copyFile(file, filepath.Join(l.programs, "kubernetes", tag, name)))
 	case name == "kube-proxy" && l.services:

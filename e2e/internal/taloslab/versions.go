@@ -47,7 +47,7 @@ type Patches struct {
 	Container, VM string
 	// ControlPlane is for a control plane of either kind, in a lab without Services.
 	ControlPlane string
-	// CNI is for a control plane, unless the test installs a CNI.
+	// CNI is for a control plane, unless the test installs a CNI. It is empty in a lab with Flannel.
 	CNI string
 }
 
@@ -65,7 +65,17 @@ func (l *Lab) Patches(contract string) Patches {
 		l.check(err)
 		return string(text)
 	}
-	return Patches{Container: read("container.yaml"), VM: read("vm.yaml"), ControlPlane: read("controlplane.yaml"), CNI: read("cni.yaml")}
+
+	needed := Patches{Container: read("container.yaml"), VM: read("vm.yaml")}
+	if !l.services {
+		needed.ControlPlane = read("controlplane.yaml")
+	}
+
+	if !l.flannel {
+		needed.CNI = read("cni.yaml")
+	}
+
+	return needed
 }
 
 // releases returns the version that the lab's containers begin with, and the one that a machine can be upgraded to.
