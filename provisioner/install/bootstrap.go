@@ -264,6 +264,11 @@ func askReachedEtcd(ctx context.Context, admin wholeAdmin, n inventory.Node, hos
 	if running.Stall.HasCause() && running.Etcd.State != "Running" {
 		return false, fmt.Sprintf("on control plane %s, %s", n.Name, running.Stall.Describe())
 	}
+
+	if awaitsKubelet(running) {
+		return false, fmt.Sprintf("the kubelet of control plane %s has not started yet", n.Name)
+	}
+
 	if running.Etcd.Waiting {
 		return false, mayHaveData(ctx, admin, n.Name, host, fresh)
 	}
@@ -274,6 +279,12 @@ func askReachedEtcd(ctx context.Context, admin wholeAdmin, n inventory.Node, hos
 	}
 
 	return false, notWaiting(n, running)
+}
+
+// awaitsKubelet reports whether it is too early for a bootstrap. Talos 1.15 accepts one before it has pulled any image, and
+// forgets it in the reboot for a corrected mirror.
+func awaitsKubelet(r talos.Running) bool {
+	return r.Etcd.Waiting && r.Etcd.Phase != "" && !r.KubeletUp
 }
 
 // notWaiting says why the etcd of a control plane neither waits for a bootstrap nor has members.

@@ -108,6 +108,7 @@ func (jn *join) lookReady(ctx context.Context) (transition, error) {
 		}
 		jn.waiting.failures = running.PersistentFailures()
 		jn.waiting.stall = running.Stall
+		jn.waiting.awaitsKubelet = awaitsKubelet(running)
 		jn.waiting.crashes = slices.DeleteFunc(slices.Clone(running.Crashes), func(c talos.Crash) bool { return c.Service == running.Stall.Pull.Service })
 		jn.waiting.unregistered = !running.Kubernetes.Registered && !running.Kubernetes.Unregistered
 		jn.waiting.nodeNotReady = running.Kubernetes.Registered && !running.Kubernetes.Ready
@@ -228,7 +229,13 @@ func (jn *join) readyFailed(ctx context.Context) (transition, error) {
 		return transition{}, jn.explainStall(timeout)
 	}
 	if waits := jn.etcd.obstacle; waits != "" {
-		return transition{}, failed(CauseBootstrap, "etcd was not bootstrapped within %s: %s", timeout, jn.waiting.withCrashes(waits))
+		failure := failed(CauseBootstrap, "etcd was not bootstrapped within %s: %s", timeout, jn.waiting.withCrashes(waits))
+		if jn.waiting.awaitsKubelet {
+			failure.Hint = "check kubernetesVersion, its time servers, the kubelet's flags, and that it can pull " +
+				cmp.Or(n.config.Images()[talos.Kubelet], "the kubelet") + "; then " + advice.Install.Of(n.Cluster).Inline() + " continues"
+		}
+
+		return transition{}, failure
 	}
 	failure := failed(CauseNotReady, "after %s %s", timeout, appendClause(jn.waiting.withCrashes(jn.obstacle), jn.manifests.obstacle))
 	if causes := jn.readCauses(ctx); causes != "" {

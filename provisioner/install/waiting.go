@@ -24,6 +24,8 @@ type waiting struct {
 	unregistered bool
 	// nodeNotReady means that it has registered, and Kubernetes does not call it Ready.
 	nodeNotReady bool
+	// awaitsKubelet means that the bootstrap of etcd waits for its kubelet.
+	awaitsKubelet bool
 	// causesRead is when its logs were last searched.
 	causesRead time.Time
 	last       string
