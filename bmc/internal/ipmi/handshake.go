@@ -2,7 +2,6 @@ package ipmi
 
 import (
 	"bytes"
-	"crypto/rand"
 	"sync"
 
 	"github.com/bougou/go-ipmi/pkg/types"
@@ -57,14 +56,11 @@ func (h *handshake) request(datagram []byte) []byte {
 	h.seen = progress{}
 	switch kind := payloadType(datagram); kind {
 	case types.PayloadTypeRmcpOpenSessionRequest:
-		// The library has one ID for all sessions, and always requests the highest level. Some boards hash
-		// this level in place of that of RAKP 1 (FreeIPMI's workaround opensesspriv).
-		_, _ = rand.Read(h.ours[:]) // it cannot fail
-		h.ours[0] |= 1              // zero is reserved
+		// The library always requests the highest level. Some boards hash this level in place of
+		// that of RAKP 1 (FreeIPMI's workaround opensesspriv).
 		datagram = bytes.Clone(datagram)
 		datagram[tagAt], datagram[levelAt] = h.tag, byte(h.level)
-		copy(datagram[idAt:], h.ours[:])
-		h.awaited = kind + 1
+		h.awaited, h.ours = kind+1, [4]byte(datagram[idAt:idEnd])
 	case types.PayloadTypeRAKPMessage1, types.PayloadTypeRAKPMessage3:
 		h.awaited, h.theirs = kind+1, [4]byte(datagram[idAt:idEnd])
 	default:

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"github.com/bougou/go-ipmi/pkg/types"
@@ -19,9 +18,8 @@ type line struct {
 	answers, serial chan []byte
 	ended           chan struct{} // closed when nothing more arrives
 	err             error         // why; set before ended is closed
-	deadline        atomic.Pointer[time.Time]
+	deadline        *time.Timer   // of Read
 	handshake       handshake
-	decodable       func(datagram []byte) bool // set before the first Read
 }
 
 // Dialer opens a socket, like net.Dialer.DialContext.
@@ -42,7 +40,10 @@ func dial(ctx context.Context, cfg Config) (*line, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNobody, err)
 	}
-	l := &line{Conn: conn, answers: make(chan []byte, backlog), serial: make(chan []byte, backlog), ended: make(chan struct{})}
+	l := &line{
+		Conn: conn, answers: make(chan []byte, backlog), serial: make(chan []byte, backlog),
+		ended: make(chan struct{}), deadline: time.NewTimer(cfg.Timeout),
+	}
 	go l.sort()
 	if err := l.greet(ctx); err != nil {
 		_ = l.Close() // the first error says more
@@ -119,9 +120,9 @@ func (l *line) sort() {
 // Dial gives the line to the library, which takes it for a proxy.
 func (l *line) Dial(_, _ string) (net.Conn, error) { return l, nil }
 
-// SetReadDeadline limits the next Read.
-func (l *line) SetReadDeadline(t time.Time) error {
-	l.deadline.Store(&t)
+// SetDeadline limits the next Read, or the one that is waiting. The socket gets none, because the console shares it.
+func (l *line) SetDeadline(t time.Time) error {
+	l.deadline.Reset(time.Until(t))
 	return nil
 }
 
@@ -135,11 +136,12 @@ const duplicateWait = 250 * time.Millisecond
 
 // Read returns the next response to the last request. The library always sets a deadline first.
 func (l *line) Read(into []byte) (int, error) {
-	response, err := l.await(time.Until(*l.deadline.Load()))
+	response, err := l.await(l.deadline.C)
 	if payloadType(response) == types.PayloadTypeRAKPMessage2 && l.handshake.progress().doubled {
 		// A BMC draws a new challenge for each copy of RAKP 1, and only the last one counts.
-		for end := time.Now().Add(duplicateWait); time.Now().Before(end); {
-			newer, err := l.await(time.Until(end))
+		end := time.After(duplicateWait)
+		for {
+			newer, err := l.await(end)
 			if err != nil {
 				break
 			}
@@ -151,18 +153,16 @@ func (l *line) Read(into []byte) (int, error) {
 	return copy(into, response), err
 }
 
-func (l *line) await(timeout time.Duration) ([]byte, error) {
-	limit := time.NewTimer(timeout)
-	defer limit.Stop()
+func (l *line) await(limit <-chan time.Time) ([]byte, error) {
 	for {
 		select {
 		case datagram := <-l.answers:
-			if l.handshake.accepts(datagram) && l.decodable(datagram) {
+			if l.handshake.accepts(datagram) {
 				return datagram, nil
 			}
 		case <-l.ended:
 			return nil, l.err
-		case <-limit.C:
+		case <-limit:
 			return nil, os.ErrDeadlineExceeded
 		}
 	}

@@ -37,7 +37,7 @@ func (s *Session) Listen(ctx context.Context, to io.Writer) error {
 		case <-s.line.ended:
 			return s.line.err
 		case datagram := <-s.line.serial:
-			if !s.decodable(datagram) || s.client.ParseRmcpResponse(ctx, datagram, types.CommandSOLPayload, &packet) != nil {
+			if s.client.ParseRmcpResponse(ctx, datagram, types.CommandSOLPayload, &packet) != nil {
 				continue
 			}
 			sequence := binary.LittleEndian.Uint32(datagram[sequenceAt:])

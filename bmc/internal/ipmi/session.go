@@ -89,8 +89,8 @@ func open(ctx context.Context, cfg Config, suite types.CipherSuiteID) (*Session,
 	}
 	c.WithUDPProxy(l).WithRetry(0).WithTimeout(cfg.Timeout).WithCipherSuiteID(suite).WithMaxPrivilegeLevel(types.PrivilegeLevel(cfg.Level))
 	s := &Session{line: l, timeout: cfg.Timeout, client: c}
-	l.decodable, l.handshake.level, l.handshake.tag = s.decodable, cfg.Level, byte(suite)
-	if err := s.login(ctx, suite); err != nil {
+	l.handshake.level, l.handshake.tag = cfg.Level, byte(suite)
+	if err := s.login(ctx); err != nil {
 		_ = l.Close() // the BMC forgets half a login by itself
 		return nil, err
 	}
@@ -104,16 +104,8 @@ func open(ctx context.Context, cfg Config, suite types.CipherSuiteID) (*Session,
 	return s, nil
 }
 
-// decodable reports whether the library survives a datagram. It panics on a payload with a wrong length
-// or padding, in a goroutine of its own, which would end the process.
-func (s *Session) decodable(datagram []byte) (ok bool) {
-	defer func() { ok = recover() == nil }()
-	_ = s.client.ParseRmcpResponse(context.Background(), datagram, types.Command{}, new(client.CommandRawResponse)) // the real reader gets this error too
-	return true
-}
-
 // login makes the steps of the library's Connect, which hides the kinds of their errors.
-func (s *Session) login(ctx context.Context, suite types.CipherSuiteID) error {
+func (s *Session) login(ctx context.Context) error {
 	opened, err := s.client.OpenSession(ctx)
 	if err != nil {
 		if err = s.loginError(err); errors.Is(err, ErrFull) {
@@ -124,10 +116,6 @@ func (s *Session) login(ctx context.Context, suite types.CipherSuiteID) error {
 			return fmt.Errorf("%w: %w", ErrSuite, err)
 		}
 		return ErrSuite
-	}
-	auth, integrity, crypt, _ := types.GetCipherSuiteAlgorithms(suite)
-	if types.AuthAlg(opened.AuthAlg) != auth || types.IntegrityAlg(opened.IntegrityAlg) != integrity || types.CryptAlg(opened.CryptAlg) != crypt {
-		return ErrSuite // the library would go on with whatever the BMC names
 	}
 	s.id = opened.ManagedSystemSessionID
 	if _, err := s.client.RAKPMessage1(ctx); err != nil {
