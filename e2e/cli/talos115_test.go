@@ -2,11 +2,13 @@ package cli_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/internal/cluster/diagnosis"
+	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -23,6 +25,28 @@ func TestANewClusterOfTalos115IsBootstrappedOnce(t *testing.T) {
 
 	if got := s.Clusters()[0]; got.Bootstraps != 1 || len(got.Members) != 3 {
 		t.Errorf("the cluster is %+v", got)
+	}
+}
+
+// Talos would accept the bootstrap, and forget it in the reboot for a corrected mirror. The cluster would then look as if it had lost its etcd.
+func TestI22Talos115IsNotBootstrappedBeforeItHasPulledAnImage(t *testing.T) {
+	t.Parallel()
+
+	f := startFleet(t, fleet.Config{Clusters: []fleet.Cluster{one}, MachineConfigs: true, TalosVersion: talos115})
+	resume := f.Machines()[0].PauseKubeletPull()
+
+	p := startProcessOn(t, f, "prod")
+	p.await("a wait or a bootstrap", func(e store.Event) bool { return strings.Contains(e.Message, "kubelet of") || bootstraps(f) > 0 })
+
+	if n := bootstraps(f); n != 0 {
+		t.Errorf("etcd was bootstrapped %d times during the pull", n)
+	}
+
+	resume()
+	p.await("Ready", reaches("Ready", ""))
+
+	if status := p.end(); status != exitDone || bootstraps(f) != 1 {
+		t.Errorf("status %d after %d bootstraps", status, bootstraps(f))
 	}
 }
 

@@ -112,11 +112,11 @@ type Machine struct {
 	runsOther atomic.Bool // its last boot started another system
 	// choosesPrevious means that a person waits at the boot menu of its disk.
 	choosesPrevious atomic.Bool
-	// post, kernel, diskBoot and etcdPull are where a test can pause a boot, and installer an upgrade.
-	post, kernel, diskBoot, etcdPull, installer gate
-	progress                                    atomic.Int32 // a redfishtest.Progress
-	installers                                  atomic.Int32
-	beforeAnswer                                atomic.Pointer[func(talosnode.ApplyRequest)]
+	// post, kernel, diskBoot and the pulls are where a test can pause a boot, and installer an upgrade.
+	post, kernel, diskBoot, etcdPull, kubeletPull, installer gate
+	progress                                                 atomic.Int32 // a redfishtest.Progress
+	installers                                               atomic.Int32
+	beforeAnswer                                             atomic.Pointer[func(talosnode.ApplyRequest)]
 	// broken is closed from a Breakdown until the board is swapped.
 	broken   gate
 	troubles troubles

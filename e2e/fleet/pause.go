@@ -22,6 +22,9 @@ func (m *Machine) PauseDiskBoot() (resume func()) { return m.diskBoot.pause() }
 // it has data, was told to bootstrap, or neither.
 func (m *Machine) PauseEtcdPull() (resume func()) { return m.etcdPull.pause() }
 
+// PauseKubeletPull keeps the kubelet of a control plane with Talos 1.15 from starting. The node still accepts a bootstrap.
+func (m *Machine) PauseKubeletPull() (resume func()) { return m.kubeletPull.pause() }
+
 // PauseInstaller keeps the installer of an upgrade running, before it has written anything.
 func (m *Machine) PauseInstaller() (resume func()) { return m.installer.pause() }
 

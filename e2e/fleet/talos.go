@@ -67,7 +67,8 @@ func (m *Machine) talosConfig(booted Booted) talosnode.Config {
 		SecureBoot: m.SecureBoot, GRUB: m.Platform == "pcbios", Releases: m.fleet.config.Releases, NodeObjects: m.fleet.config.Kubernetes,
 		HasSchematic: m.fleet.factory.has, SchematicText: m.fleet.factory.text, BuildError: m.fleet.factory.buildError, Faults: m.Faults, OnApply: m.ledger.configured, OnRequest: m.requested, Log: m.log,
 		OnWipe: m.ledger.wiped, Firewall: &m.firewall, PullEtcd: func(ctx context.Context) error { return m.etcdPull.pass(ctx, 0) },
-		DiskError: m.findDiskError, MirrorError: m.findMirrorError, BIOSVersion: m.BIOSVersion,
+		PullKubelet: func(ctx context.Context) error { return m.kubeletPull.pass(ctx, 0) },
+		DiskError:   m.findDiskError, MirrorError: m.findMirrorError, BIOSVersion: m.BIOSVersion,
 		WriteZeroes: m.WriteZeroes, RunInstaller: m.runInstaller, CSRApprover: m.fleet.config.CSRApprover, StartAPIServer: m.apiServerStarter(),
 	}
 }

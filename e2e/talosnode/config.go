@@ -67,6 +67,8 @@ type Config struct {
 	// PullEtcd, if set, returns when the image of etcd has arrived. A control plane calls it at each
 	// boot.
 	PullEtcd func(context.Context) error
+	// PullKubelet is the same for the kubelet of a control plane with Talos 1.15.
+	PullKubelet func(context.Context) error
 	// RunInstaller, if set, is called by the installer of each upgrade, which writes when it has
 	// returned.
 	RunInstaller func(context.Context) error

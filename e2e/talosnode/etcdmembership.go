@@ -12,6 +12,10 @@ func (s *system) awaitEtcdLaunch() bool {
 		return true
 	}
 
+	if !s.launchKubelet() {
+		return false
+	}
+
 	isDecided := func() bool {
 		return s.hasEtcdData() || s.cluster.healthy()
 	}
@@ -21,6 +25,21 @@ func (s *system) awaitEtcdLaunch() bool {
 	}
 
 	s.advance(func(p *progress) { p.etcdLaunched = true })
+
+	return true
+}
+
+// launchKubelet pulls the only image that the node needs before its bootstrap.
+func (s *system) launchKubelet() bool {
+	if pull := s.node.cfg.PullKubelet; pull != nil && pull(s.life) != nil {
+		return false
+	}
+
+	if !s.pullServiceImage("kubelet", s.wanted().Kubelet) {
+		return false
+	}
+
+	s.advance(func(p *progress) { p.kubeletHealthy = true })
 
 	return true
 }

@@ -56,7 +56,7 @@ func (s *system) services() []service {
 		all = append(all, etcd)
 	}
 	kubelet := up("kubelet")
-	if s.config != nil && s.kubeletWaits() {
+	if s.config != nil && !s.progress.kubelet && !s.progress.kubeletHealthy {
 		kubelet = service{"kubelet", stateWaiting, `Waiting for service "cri" to be "up", time sync, network`}
 	}
 	if s.progress.pulling.id == "kubelet" {
@@ -70,13 +70,6 @@ func (s *system) services() []service {
 		all = append(all, up("trustd"))
 	}
 	return append(all, up("udevd"))
-}
-
-// kubeletWaits is false for a control plane of Talos 1.15 whose etcd waits. A real kubelet passes its health check before the bootstrap.
-func (s *system) kubeletWaits() bool {
-	runsEarly := s.act.etcdController && s.progress.etcdWaits
-
-	return !s.progress.kubelet && !runsEarly
 }
 
 func (s service) info(since, crashed time.Time) *machine.ServiceInfo {

@@ -29,6 +29,8 @@ type progress struct {
 	etcdPulls, bootstrapAsked bool
 	// etcdLaunched means that Talos 1.15 has loaded the service.
 	etcdLaunched bool
+	// kubeletHealthy means that the service has passed its health check, which needs no control plane.
+	kubeletHealthy bool
 	// pulling is the service that cannot pull its image, or the zero service.
 	pulling service
 	// etcdRemoved means that the member was removed while it ran, and etcdSick that it runs without its
