@@ -23,6 +23,25 @@ func (s upgradeSite) followRefusal() []string {
 	return append(strings.Fields(command[1]), "--config", s.ConfigFile())
 }
 
+func TestTheStepsForADocumentThatNeedsAMigrationMakeItValid(t *testing.T) {
+	t.Parallel()
+
+	const document = "{apiVersion: v1alpha1, kind: KubeletConfig, config: {maxPods: 200}}\n"
+
+	s := newRenderedSite(t, fleet.Config{Clusters: []fleet.Cluster{one}, TalosVersion: talos115}, "v1.35.0", "")
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "versionContract: v1.15", "versionContract: v1.13")
+	s.provision("config", "apply", "--no-drain", "--yes").says(t, exitDone)
+
+	put(t, s.Fleet, "p.yaml", document)
+	s.provision("inventory", "validate").says(t, exitUsage, "move this patch away", "provision config migrate")
+
+	put(t, s.Fleet, "p.yaml", "")
+	s.provision("config", "migrate", "--yes").says(t, exitDone)
+
+	put(t, s.Fleet, "p.yaml", document)
+	s.provision("inventory", "validate").says(t, exitDone)
+}
+
 func TestAMigratedClusterIsRolledOutWithoutAReboot(t *testing.T) {
 	t.Parallel()
 	const patch = `machine:

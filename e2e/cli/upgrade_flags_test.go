@@ -46,16 +46,21 @@ func TestTheRemedyForARefusedFlagFitsWhatTheInventoryHas(t *testing.T) {
 		name, patch, talosVersion string
 		// obstacle is the version of Talos that would refuse the inventory's config.
 		obstacle string
+		// culprit is the setting that the remedy must name.
+		culprit string
 	}{
 		{name: "another flag that the target refuses", patch: "cluster: {etcd: {extraArgs: {tls-min-version: TLS1.2}}}\n", talosVersion: before, obstacle: after},
-		{name: "a document that needs the target", patch: "{apiVersion: v1alpha1, kind: SysctlConfig, params: {vm.swappiness: '1'}}\n", talosVersion: after, obstacle: before},
+		{
+			name: "a document that needs the target", patch: "{apiVersion: v1alpha1, kind: SysctlConfig, params: {vm.swappiness: '1'}}\n",
+			talosVersion: after, obstacle: before, culprit: "SysctlConfig",
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			s := newSiteWithOneMaskSize(t)
 			put(t, s.Fleet, "p.yaml", tc.patch)
 			edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosVersion: "+before, "talosVersion: "+tc.talosVersion)
-			s.upgradeTo(after, "--dry-run").says(t, exitRefused, "not work with Talos "+tc.obstacle, "node-cidr-mask-size-ipv4")
+			s.upgradeTo(after, "--dry-run").says(t, exitRefused, "not work with Talos "+tc.obstacle, tc.culprit, "node-cidr-mask-size-ipv4")
 		})
 	}
 }

@@ -124,8 +124,10 @@ func (f configFault) remedy(node inventory.Node, wanted machineconfig.Config, fo
 		origin.File = path.Join(folder, origin.File)
 		return fmt.Sprintf("change %s, and run %s before the upgrade: %s", origin, apply, f.hint)
 	}
-	if len(faultsWith(wanted, node, running)) > 0 {
-		return fmt.Sprintf("the inventory's config does not work with Talos %s yet, so first make only this change, and run %s: %s", running, apply, f.hint)
+	if tooNew := faultsWith(wanted, node, running); len(tooNew) > 0 {
+		const text = "the inventory's config does not work with Talos %s yet (it %s), so first make only this change, and run %s: %s"
+
+		return fmt.Sprintf(text, running, tooNew[0].text, apply, f.hint)
 	}
 	if len(wantedFaults) > 0 {
 		return fmt.Sprintf("the inventory's config does not work with Talos %s either, so change it, and run %s before the upgrade: %s", f.stop, apply, f.hint)
