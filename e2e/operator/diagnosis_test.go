@@ -137,6 +137,7 @@ func (w *world) runNextStep(command string) bool {
 func (w *world) workByHand(d diagnosis) bool {
 	silent := slices.DeleteFunc(slices.Sorted(maps.Keys(w.isSilent)), func(name string) bool { return !namesNode(d.cause, name) })
 
+	timeFile, timeSetting := readTimeAdvice(d.work)
 	blamesVersion := strings.Contains(d.work, "revert") || strings.Contains(d.work, "talosVersion")
 	edits := slices.DeleteFunc(findCommands(d.work), func(command string) bool {
 		isRetry := command == d.then || command == installCommand
@@ -149,6 +150,9 @@ func (w *world) workByHand(d diagnosis) bool {
 		w.undergo(fleet.BMCRecovery, silent...)
 	case blamesVersion && w.repo.hasBadVersion():
 		w.restoreVersion()
+	case timeSetting != "" && !strings.Contains(w.repo.read(timeFile), timeSetting):
+		w.repo.write(timeFile, w.repo.read(timeFile)+timeSetting)
+		w.push()
 	case len(edits) > 0 && w.history.noteAttempt(edits[0], w.describeFacts()):
 		w.run(edits[0])
 	default:
@@ -160,6 +164,18 @@ func (w *world) workByHand(d diagnosis) bool {
 	}
 
 	return true
+}
+
+// readTimeAdvice returns the first setting for a time server that a step names, with the file that it is appended to.
+func readTimeAdvice(work string) (file, setting string) {
+	switch {
+	case strings.Contains(work, "`ntp`"):
+		return prodDefaults, "ntp: 10.0.0.1\n"
+	case strings.Contains(work, "`machine.time.servers`"):
+		return prodPatch, "  time: {servers: [10.0.0.1]}\n"
+	}
+
+	return "", ""
 }
 
 // chooseAlternative looks at the machine, as its console would show it, and runs the command for what is the case.

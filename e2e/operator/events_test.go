@@ -41,6 +41,7 @@ const (
 	correctedDisk eventKind = "corrected installDisk of"
 	installNewer  eventKind = "installation with a newer version"
 	lateAPI       eventKind = "late Talos API of"
+	blockedNTS    eventKind = "new minor version, in a network that blocks NTS"
 )
 
 // kindOrder keeps the stories of the seeds the same from run to run.
@@ -110,6 +111,7 @@ var eventKinds = map[eventKind]kindOfEvent{
 	correctedDisk: {apply: correctInstallDisk},
 	installNewer:  {startsJob: true, apply: installNewVersion},
 	lateAPI:       {apply: delayTalosAPI},
+	blockedNTS:    {startsJob: true, variant: "patches configure the network", apply: commitVersionWithNTS},
 }
 
 func hasSpare(s story) bool { return !s.has(addNode) && !s.has(deadMirror) }
@@ -137,6 +139,10 @@ const (
 
 func commitNewVersion(w *world, e event) {
 	w.changeCluster(e.variant, upgradeCommand, func() { w.repo.setVersion(goodVersion) })
+}
+
+func commitVersionWithNTS(w *world, _ event) {
+	w.changeCluster(false, upgradeCommand, func() { w.repo.setVersion(versionWithNTS) })
 }
 
 // installNewVersion is an operator who takes the servers for new ones.

@@ -176,6 +176,12 @@ var knownDays = map[string]story{
 	"a node is added behind a dead mirror": {hasDaemon: true, events: []event{
 		{kind: deadMirror, nodes: []string{spare}},
 	}},
+	"the first upgraded node gets no time": {hasDaemon: true, events: []event{
+		{kind: blockedNTS},
+	}},
+	"the first upgraded node of an adopted cluster gets no time": {events: []event{
+		{kind: blockedNTS, variant: true},
+	}},
 	"the file of a worker moves to another cluster": {hasDaemon: true, events: []event{
 		{kind: moveNode, nodes: []string{"node-05"}},
 	}},

@@ -2,6 +2,7 @@ package operator_test
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +24,7 @@ const (
 	goodVersion       = "v1.13.5"
 	missingVersion    = "v1.13.7"
 	unbootableVersion = "v1.13.8"
+	versionWithNTS    = "v1.14.1"
 
 	otherCluster = "stage"
 	prodDefaults = "nodes/prod/_defaults.yaml"
@@ -36,7 +38,10 @@ type repository struct {
 	pinsDisks bool
 	// mountsDisk gives every node volumeDisk in machine.disks.
 	mountsDisk bool
-	patches    int
+	// ownsNetwork leaves the network to the patches, as in an adopted cluster.
+	ownsNetwork bool
+	gateway     netip.Addr
+	patches     int
 }
 
 func (r *repository) path(name string) string { return filepath.Join(r.dir, name) }
@@ -78,6 +83,8 @@ func (r *repository) publish(remote string) {
 
 // writeInventory lays out clusters whose configs are rendered from secrets and patches, and returns those configs.
 func (r *repository) writeInventory(f *fleet.Fleet) (map[string][]byte, error) {
+	r.gateway = f.Gateway(0).Addr()
+
 	for _, m := range f.Machines() {
 		if m.Role == fleet.RoleControlPlane && !clitest.Exists(r.path("secrets/"+m.Cluster+".yaml")) {
 			r.writeCluster(f, m.Cluster)
@@ -129,8 +136,13 @@ installDisk: /dev/vda
 interface: eth0
 netmask: 16
 gateway: %[4]s
-`, firstVersion, f.Endpoint(cluster), cluster, f.Gateway(0).Addr(), diskPatch))
+`, firstVersion, f.Endpoint(cluster), cluster, r.gateway, diskPatch))
 }
+
+const networkPatch = `{apiVersion: v1alpha1, kind: HostnameConfig, auto: "off", hostname: %s}
+---
+{apiVersion: v1alpha1, kind: LinkConfig, name: eth0, addresses: [{address: %s/16}], routes: [{gateway: %s}]}
+`
 
 // writeNode writes what `inventory discover --complete --install` would.
 func (r *repository) writeNode(m *fleet.Machine, role string) {
@@ -147,6 +159,11 @@ labels:
 
 	if r.pinsDisks {
 		text += "installDisk: " + m.Device(systemDisk).Symlinks[0] + "\n"
+	}
+
+	if r.ownsNetwork {
+		r.write("patches/"+m.Name+".yaml", fmt.Sprintf(networkPatch, m.Name, m.IP, r.gateway))
+		text += fmt.Sprintf("networkFrom: patches\nconfigPatches: [../../patches/%s.yaml, ../../patches/%s.yaml]\n", m.Cluster, m.Name)
 	}
 
 	r.write("nodes/"+m.Cluster+"/"+m.Name+".yaml", text)

@@ -65,6 +65,8 @@ func startWorld(t *testing.T, program string, s story) *world {
 		troubled: map[eventKind][]string{},
 		isHeld:   map[string]bool{}, isSilent: map[string]bool{}, isBroken: map[string]bool{},
 	}
+	w.repo.ownsNetwork = slices.ContainsFunc(s.events, func(e event) bool { return e.kind == blockedNTS && e.variant })
+
 	if err := os.Symlink(program, filepath.Join(w.home, "provision")); err != nil {
 		t.Fatal(err)
 	}
@@ -99,10 +101,15 @@ func (w *world) startFleet() {
 		clusters = append(clusters, fleet.Cluster{Name: otherCluster, ControlPlanes: 1})
 	}
 
+	releases := []string{firstVersion, goodVersion, unbootableVersion}
+	if w.story.has(blockedNTS) { // the upgrade would stop at the latest patch release, which does not boot
+		releases = []string{firstVersion, versionWithNTS}
+	}
+
 	f, err := fleet.Start(w.t.Context(), fleet.Config{
 		Dir: w.repo.dir, Network: loopback.Reserve(w.t, 100, 249), Clusters: clusters, PerChassis: 1,
 		Installed: true, Kubernetes: true, Supply: w.repo.writeInventory, Adjust: w.equipMachine,
-		TalosVersion: firstVersion, Releases: []string{firstVersion, goodVersion, unbootableVersion},
+		TalosVersion: firstVersion, Releases: releases,
 		TimeScale: 0.01, InstallTime: 100 * time.Millisecond, ReadyTime: 50 * time.Millisecond, BootTimeout: 20 * time.Second,
 	})
 	if err != nil {
@@ -141,6 +148,7 @@ func (w *world) equipMachine(m *fleet.Machine) {
 	}
 
 	m.Faults.PullTimeout = 15 * time.Second
+	m.Faults.NoNTS = w.story.has(blockedNTS)
 }
 
 // writeSettings shortens the timeouts, because most days wait for one. A timeout that a busy host causes is one more event.

@@ -6,6 +6,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -52,10 +53,8 @@ func noteNTS(reader rolloutapi.ConfigReader, stored machineconfig.Config, n Plan
 
 	const text = "since Talos 1.14 it asks its default time server, %s, by NTS, which needs TCP port 4460 and fails where a router intercepts NTP"
 
-	setting := "`machine.time.servers` in a patch"
-	if node, _ := reader.WantedConfig(n.Host); node.GeneratesNetwork() {
-		setting = "`ntp` in the inventory"
-	}
+	node, _ := reader.WantedConfig(n.Host)
+	setting := advice.NameTimeSetting(!node.GeneratesNetwork())
 
 	note := Find(CodeConfigWarning, n.Node, text, constants.DefaultNTPServer)
 	note.Hint = "if your network blocks that, set " + setting + " to another server, and apply that before the upgrade"

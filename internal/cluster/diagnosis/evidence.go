@@ -140,7 +140,7 @@ func (e examination) describeNoTimeSync(nodes []Node) Diagnosis {
 	evidence := quoteNodes(nodes, func(n Node) []string { return []string{n.stall().Clock} })
 	evidence = append(evidence, "Since Talos 1.14, the default server is asked by NTS, which needs TCP port 4460.")
 
-	const work = "set `ntp` in the inventory to a time server that the nodes can reach, or `machine.time.servers` if your own files configure their network"
+	work := "set " + advice.NameTimeSetting(nodes[0].OwnNetwork) + " to a time server that the nodes can reach"
 
 	return Diagnosis{
 		Summary:  say(nodes, "waits for time sync", "wait for time sync"),

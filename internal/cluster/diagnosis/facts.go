@@ -120,6 +120,8 @@ type MachineFacts struct {
 	NeverReady bool `json:"neverReady,omitempty"`
 	// AwaitsEtcd means that its etcd has not started, as before a bootstrap.
 	AwaitsEtcd bool `json:"awaitsEtcd,omitempty"`
+	// OwnNetwork means that the inventory's network settings do not reach its machine config. It is only set while its clock is not in sync.
+	OwnNetwork bool `json:"ownNetwork,omitempty"`
 	// Swapped says how the machine behind its BMC differs from its file, or is "".
 	Swapped string `json:"swapped,omitempty"`
 	// SameName means that the other machine at its address has its node name, as after a swap of the mainboard.

@@ -34,6 +34,7 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	}
 	if n.answers() && (n.vitals.Stall.HasCause() || n.vitals.Stall.Clock != "") {
 		m.Stall = new(n.vitals.Stall)
+		m.OwnNetwork = n.vitals.Stall.Clock != "" && !n.GeneratesNetwork()
 	}
 	if n.answers() && n.vitals.Stall.IsAtVolume() && len(n.hardware.Faults) > 0 {
 		m.Report = new(n.hardware)

@@ -51,6 +51,15 @@ func AskDiagnosis(cluster string) string {
 	return Health.Of(cluster).Inline() + " finds out why, and shows the next step"
 }
 
+// NameTimeSetting says where a node gets another time server. The inventory's key does not reach a network that the user's own files configure.
+func NameTimeSetting(hasOwnNetwork bool) string {
+	if hasOwnNetwork {
+		return "`machine.time.servers` in the machine config"
+	}
+
+	return "`ntp` in the inventory"
+}
+
 // Talosctl is a command of talosctl for the subject's host, as a part of a hint.
 func Talosctl(words ...string) Hint {
 	return func(s Subject) string {
