@@ -47,7 +47,7 @@ func prepareRotation(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 
 // killRotation runs the rotation until its log has a text after another, and then kills it.
 const killRotation = rotateProd + ` >>rotate.log 2>&1 & pid=$!
-until awk '/%s/ {after=1} after && /%s/ {found=1} END {exit !found}' rotate.log; do
+until awk 'index($0, "%s") {after=1} after && index($0, "%s") {found=1} END {exit !found}' rotate.log; do
 	kill -0 $pid || { tail -40 rotate.log; exit 1; }
 	sleep 0.5
 done
