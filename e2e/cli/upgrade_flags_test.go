@@ -49,7 +49,10 @@ func TestTheRemedyForARefusedFlagFitsWhatTheInventoryHas(t *testing.T) {
 		// culprit is the setting that the remedy must name.
 		culprit string
 	}{
-		{name: "another flag that the target refuses", patch: "cluster: {etcd: {extraArgs: {tls-min-version: TLS1.2}}}\n", talosVersion: before, obstacle: after},
+		{
+			name: "another flag that the target refuses", patch: "cluster: {etcd: {extraArgs: {tls-min-version: TLS1.2}}}\n",
+			talosVersion: before, obstacle: after, culprit: "tls-min-version",
+		},
 		{
 			name: "a document that needs the target", patch: "{apiVersion: v1alpha1, kind: SysctlConfig, params: {vm.swappiness: '1'}}\n",
 			talosVersion: after, obstacle: before, culprit: "SysctlConfig",
@@ -60,7 +63,11 @@ func TestTheRemedyForARefusedFlagFitsWhatTheInventoryHas(t *testing.T) {
 			s := newSiteWithOneMaskSize(t)
 			put(t, s.Fleet, "p.yaml", tc.patch)
 			edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosVersion: "+before, "talosVersion: "+tc.talosVersion)
-			s.upgradeTo(after, "--dry-run").says(t, exitRefused, "not work with Talos "+tc.obstacle, tc.culprit, "node-cidr-mask-size-ipv4")
+			s.upgradeTo(after, "--dry-run").says(t, exitRefused, "not work with Talos "+tc.obstacle, tc.culprit)
+
+			put(t, s.Fleet, "p.yaml", "")
+			s.apply().says(t, exitDone)
+			s.upgradeTo(after, "--dry-run").says(t, exitDone)
 		})
 	}
 }

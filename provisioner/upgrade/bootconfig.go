@@ -125,12 +125,15 @@ func (f configFault) remedy(node inventory.Node, wanted machineconfig.Config, fo
 		return fmt.Sprintf("change %s, and run %s before the upgrade: %s", origin, apply, f.hint)
 	}
 	if tooNew := faultsWith(wanted, node, running); len(tooNew) > 0 {
-		const text = "the inventory's config does not work with Talos %s yet (it %s), so first make only this change, and run %s: %s"
+		const text = "the inventory's config does not have this fault, but does not work with Talos %s yet (it %s), " +
+			"so move that patch away, run %s, and put the patch back after the upgrade"
 
-		return fmt.Sprintf(text, running, tooNew[0].text, apply, f.hint)
+		return fmt.Sprintf(text, running, tooNew[0].text, apply)
 	}
 	if len(wantedFaults) > 0 {
-		return fmt.Sprintf("the inventory's config does not work with Talos %s either, so change it, and run %s before the upgrade: %s", f.stop, apply, f.hint)
+		const text = "the inventory's config does not work with Talos %s either (it %s), so change it, and run %s before the upgrade: %s"
+
+		return fmt.Sprintf(text, f.stop, wantedFaults[0].text, apply, wantedFaults[0].hint)
 	}
 	return "the inventory's config does not have this fault, so run " + apply + " before the upgrade"
 }
