@@ -22,8 +22,12 @@ import (
 // QEMU 7.2 and 10.0 can keep a stale translation of code that one vCPU runs while the other patches it, and then Linux
 // panics with "Oops: int3". With maxcpus=1, the kernel's own start and its first connections patch it on one vCPU.
 // Then our init starts the other.
+//
+// Talos 1.15 takes each entry of /sys/module for a folder, and never finds its disks otherwise (devsettle.go). The
+// initcall that is left out would add the file "compression" in Debian's kernel.
 const KernelArgs = "talos.platform=metal console=ttyS0 slab_nomerge pti=on printk.devkmsg=on module.sig_enforce=1 maxcpus=1 " +
-	"nopti mitigations=off init_on_alloc=0 talos.dashboard.disabled=1 no_timer_check norandmaps"
+	"nopti mitigations=off init_on_alloc=0 talos.dashboard.disabled=1 no_timer_check norandmaps " +
+	"initcall_blacklist=module_decompress_sysfs_init"
 
 // vmVersions are the versions of Talos that a VM can boot.
 var vmVersions = []string{TalosVersion, PreviousTalos, BrokenTalos}
