@@ -18,6 +18,8 @@ var volatile = []pattern{
 	// The probe of config apply is the node's first pod, for which the CNI makes its bridge and a veth.
 	selectAll(`(Address|Ethernet|Link|Route)Statuses.net (local/)?(cni0|veth|inet4//10\.244\.).*`),
 	selectLines(`NodeAddresses.net .*|CertSANs.secrets maintenance`, `\+\S+ 10\.244\.\d+\.1(/24)?`, `-.addresses: \[\]`),
+	// The lab has no IPv6. Talos 1.15 finds that out about its default name servers whenever it first asks them.
+	selectLines(`DNSUpstreams.net .* (2606:4700:4700::1111|2001:4860:4860::8888)`, `-.healthy: true`, `\+.healthy: false`),
 	// The kubelet does not always report the mounts of a container. StaticPods has them.
 	selectLines(`StaticPodStatuses.kubernetes .*`, `[-+].containerStatuses.volumeMounts.*`),
 	// Talos issues these leaves again whenever their controller runs (secrets/api.go, secrets/trustd.go).
