@@ -60,6 +60,20 @@ func TestAClusterOfTalos115IsRestored(t *testing.T) {
 	s.isRestored("backed up", 1, threePlanes...)
 }
 
+func TestAMigrationTogetherWithASettingOfEtcdIsNotRolledBack(t *testing.T) {
+	t.Parallel()
+
+	s := newRenderedSite(t, fleet.Config{Clusters: []fleet.Cluster{one}, TalosVersion: "v1.14.1"}, "v1.35.0", "")
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosVersion: v1.14.1", "talosVersion: "+talos115)
+	s.upgradeTo(talos115, "--yes").says(t, exitDone)
+
+	s.provision("config", "migrate", "--yes").says(t, exitDone)
+	put(t, s.Fleet, "p.yaml", "{apiVersion: v1alpha1, kind: EtcdMemberConfig, extraArgs: {quota-backend-bytes: '4294967296'}}\n")
+
+	s.apply().says(t, exitDone)
+	s.provision("config", "diff").says(t, exitDone)
+}
+
 func TestTheStepsForANodeThatGetsNoTimeAfterItsUpgradeEndAtReady(t *testing.T) {
 	t.Parallel()
 	needs.E2E(t, "waits until an upgrade gives a node up")

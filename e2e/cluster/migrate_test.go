@@ -24,6 +24,24 @@ func TestAMigratedClusterKeepsItsSettingsAndRotatesTheSecretsOfItsDocuments(t *t
 	}, migrateToDocuments, rotateDocumentSecrets, dropRetiredKeys)
 }
 
+// The half of this change that needs no reboot would leave Talos without a config for etcd.
+func TestAMigrationTogetherWithASettingOfEtcdKeepsEtcdRunning(t *testing.T) {
+	slow(t)
+	t.Parallel()
+
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1, Contract: "v1.14"}, func(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
+		t.Helper()
+
+		enter(l, "provision config migrate --cluster prod --yes")
+		l.WriteFile("configs/prod/controlplane/50-etcd.yaml", "{apiVersion: v1alpha1, kind: EtcdMemberConfig, extraArgs: {quota-backend-bytes: '4294967296'}}\n")
+
+		enter(l, applyConfigs+" --single-node && provision config diff --cluster prod")
+		if boots := c.Nodes[0].Boots(); boots != 2 {
+			t.Errorf("the control plane has booted %d times, want 2", boots)
+		}
+	})
+}
+
 // kubectl returns the output of a command that must succeed.
 func kubectl(l *taloslab.Lab, c *taloslab.Cluster, args string) string {
 	return shell(l, "kubectl --kubeconfig "+c.Kubeconfig+" "+args)

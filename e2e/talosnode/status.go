@@ -191,9 +191,11 @@ func (s *system) refreshCluster() {
 // stops (Talos: controllers/k8s/control_plane_static_pod.go). The caller holds the lock.
 func (s *system) refreshEtcd() {
 	p := &s.progress
+	// Talos 1.15 then stops the service at once, which only shows here as a failing health check (controllers/etcd/config.go).
+	lacksConfig := s.act.etcdController && s.config != nil && s.config.EtcdMemberConfig() == nil
 	s.cluster.read(func() {
 		p.etcdRemoved = p.etcd && s.self.etcd == 0
-		p.etcdSick = s.self.etcdRuns && (s.self.connecting || s.self.fault.NotReady || s.self.peerAddress != s.self.etcdAddress)
+		p.etcdSick = s.self.etcdRuns && (s.self.connecting || s.self.fault.NotReady || s.self.peerAddress != s.self.etcdAddress || lacksConfig)
 		p.etcdWasHealthy = p.etcd && s.self.etcdRuns && (p.etcdWasHealthy || s.self.serves)
 	})
 }

@@ -61,6 +61,16 @@ func (k *checker) addFinding(f inventory.Finding, kind string, values ...any) {
 	k.findings = append(k.findings, f)
 }
 
+func (k *checker) listErrors() (causes []cause) {
+	for i, f := range k.findings {
+		if f.Severity == inventory.Error {
+			causes = append(causes, k.causes[i])
+		}
+	}
+
+	return causes
+}
+
 func (k *checker) fail(rule inventory.Rule, hint, format string, args ...any) {
 	k.report(inventory.Error, rule, hint, format, args...)
 }

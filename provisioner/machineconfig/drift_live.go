@@ -6,6 +6,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
 	effective "github.com/talos-provision/provision/internal/config/canonical"
+	"github.com/talos-provision/provision/inventory"
 )
 
 // livePart returns the wanted config with the running values wherever a change needs a reboot. before and after are
@@ -29,7 +30,7 @@ func (c comparison) livePart(before, after tree, written []difference, x explana
 		}
 	}
 	live, err := after.config()
-	if err != nil || !live.mayBeValid() || !c.changesOnly(live, x.live) {
+	if err != nil || !live.mayBeValid() || !c.changesOnly(live, x.live) || c.addsFault(live) {
 		return Config{}, err
 	}
 	return live, nil
@@ -43,6 +44,15 @@ func (c comparison) changesOnly(config Config, allowed []effective.Change) bool 
 			return a.String() == found.String() && canonical(a.After) == canonical(found.After)
 		})
 	})
+}
+
+// addsFault reports whether a config has an error that neither the running nor the wanted one has. Half of a move may
+// lack a document that Talos does not insist on, and without which it stops a service.
+func (c comparison) addsFault(config Config) bool {
+	node := inventory.Node{TalosVersion: c.before.of().facts.observedVersion}
+	known := slices.Concat(c.before.checked(node).listErrors(), c.after.checked(node).listErrors())
+
+	return slices.ContainsFunc(config.checked(node).listErrors(), func(found cause) bool { return !slices.Contains(known, found) })
 }
 
 // mayBeValid is false if the library knows the whole config, and refuses it.

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
@@ -67,6 +69,46 @@ func TestASettingThatMovesAndNeedsARebootWaitsInItsOldForm(t *testing.T) {
 	first, second := compare(t, running, d.Live), compare(t, d.Live, d.Whole)
 	if keysOf(first) != "1 setting moves unchanged" || keysOf(second) != "KernelModuleConfig[a].parameters changed (needs a reboot)" || second.Live.Data() != nil {
 		t.Errorf("first %s, then %s", keysOf(first), keysOf(second))
+	}
+}
+
+// Talos accepts a config with only half of a section, and then stops the service (controllers/etcd/config.go).
+func TestTheLivePartOfAMigrationKeepsEtcdConfigured(t *testing.T) {
+	t.Parallel()
+
+	render := func(contract, patch string) machineconfig.Config {
+		s := generating(t, "v1.15.0", contract, map[string]string{"defaults": "configPatches: [../../p.yaml]\n", "p.yaml": patch})
+
+		c, _, err := s.source.Read(s.one(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		return c.RunningOn("v1.15.0")
+	}
+
+	for _, setting := range []string{"extraArgs: {quota-backend-bytes: '4294967296'}", "advertisedSubnets: [10.20.0.0/24]", "image: example.com/etcd:v3.7.1"} {
+		documents := document + "EtcdMemberConfig\n" + setting
+		legacy := "cluster: {etcd: {" + setting + "}}"
+
+		for _, d := range []machineconfig.Drift{
+			compare(t, render("v1.14", ""), render("v1.15", documents)),
+			compare(t, render("v1.14", legacy), render("v1.15", "")),
+			compare(t, render("v1.15", documents), render("v1.14", "")),
+			compare(t, render("v1.15", ""), render("v1.14", legacy)),
+		} {
+			if !d.NeedsReboot() {
+				t.Errorf("%s needs no reboot", keysOf(d))
+			}
+			if d.Live.Data() == nil {
+				continue
+			}
+
+			live, err := configloader.NewFromBytes(d.Live.Data())
+			if err != nil || live.EtcdMemberConfig() == nil || live.EtcdCAConfig() == nil {
+				t.Errorf("the live part of %s has no config for etcd (%v)", keysOf(d), err)
+			}
+		}
 	}
 }
 
