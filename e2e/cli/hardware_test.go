@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -50,6 +51,22 @@ func TestARolloutQuotesTheBMCOfAServerThatStopsInPOST(t *testing.T) {
 
 	s.provision("cluster", "health").says(t, exitFailed, fleet.FailedDIMM, "provision console node-02")
 	s.wantHarmed()
+}
+
+func TestARolloutSaysThatTheNodeWhichItWaitsForIsOff(t *testing.T) {
+	t.Parallel()
+
+	s := running(t, 1, 1, nil)
+	s.machine("node-02").PausePOST()
+
+	reboot := strings.Fields("reboot --cluster prod --node node-02 --no-drain --powercycle --reboot-timeout 20s --yes -o json")
+	p := startCommand(t, append(reboot, "--config", s.ConfigFile())...)
+	p.await("the reboot", mentions("waiting for its reboot"))
+
+	s.undergo("node-02", fleet.PowerLoss)
+	p.await("the power in a wait", func(e store.Event) bool {
+		return e.State == string(lifecycle.Rebooting) && strings.Contains(e.Message, "powered off")
+	})
 }
 
 func TestASilentWorkerIsDiagnosedWithoutAStateAndAKubernetesAPI(t *testing.T) {

@@ -92,6 +92,10 @@ func (n *node) awaitBoot(ctx context.Context) (transition, error) {
 		timeout += n.r.o.Timeouts.Install // the node installs before it reboots
 	}
 	wait := beginRebootWait(timeout)
+	if n.resumed && !n.hasOrderedReboot { // it has been away for a while, so its BMC is asked at once
+		wait.examined = time.Time{}
+	}
+
 	noteFailure, stop := n.followLegacyUpgrade(ctx)
 	defer stop()
 

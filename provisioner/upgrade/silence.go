@@ -47,6 +47,10 @@ func (n *node) explainSilence(ctx context.Context, w *rebootWait) error {
 	w.Note(reading)
 
 	evidence := reading.Describe()
+	if reading.IsOff() {
+		evidence = addEvidence("its BMC reports that it is powered off", reading)
+	}
+
 	if evidence == "" {
 		return nil
 	}

@@ -129,6 +129,7 @@ func (p *Prober) judge() map[string]web.NodeHealth {
 	}
 	results, blind := make(map[string]web.NodeHealth, len(p.nodes)), p.blind()
 	for _, c := range p.clusters {
+		c.noteLostEtcd()
 		findings := c.judge()
 		// Work on a control plane can take etcd and the API away from the other nodes.
 		disturbed := slices.ContainsFunc(c.nodes, func(n *node) bool { return n.controlPlane && n.working })

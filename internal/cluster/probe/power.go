@@ -108,7 +108,7 @@ func (p *Prober) askBMCs(ctx context.Context, maxAge time.Duration) {
 	var asked []*node
 
 	for _, n := range p.nodes {
-		isOverdue := n.interrupted || outages[n.cluster] || time.Since(n.silentSince) > rebootTime
+		isOverdue := n.interrupted || outages[n.cluster] || n.isLateFromReboot()
 		mayBeOff := !n.working || (n.isInRollout() && isOverdue) || (n.interrupted && n.isPastConfig())
 		wanted := n.silent() && n.member() && mayBeOff && n.known.Hold == nil && n.BMC.Address != ""
 		if answered := p.bmcs.refresh(ctx, n.Node, wanted, maxAge, n.askWhyDown(), p.from.BMC); answered != nil {
@@ -164,6 +164,13 @@ func (p *Prober) findOutages() map[*cluster]bool {
 
 func (n *node) isInRollout() bool {
 	return lifecycle.State(n.record.State).Between(lifecycle.Cordoned, lifecycle.Upgraded)
+}
+
+// isLateFromReboot also goes by the node's record, because a command only sees the silence when it is asked.
+func (n *node) isLateFromReboot() bool {
+	isRebooting := lifecycle.State(n.record.State) == lifecycle.Rebooting
+
+	return time.Since(n.silentSince) > rebootTime || isRebooting && time.Since(n.record.Since) > rebootTime
 }
 
 // isPastConfig reports whether an installation has sent the node its config, after which it never switches the power.

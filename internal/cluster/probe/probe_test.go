@@ -391,6 +391,47 @@ func TestANewMainboardThatOnlyTheStateCanTellIsHealthy(t *testing.T) {
 	})
 }
 
+func TestI24AnInterruptedRolloutDoesNotHideThatEtcdHasLostItsData(t *testing.T) {
+	for name, c := range map[string]struct {
+		work  Work
+		state string
+		want  string
+	}{
+		"its config change is interrupted": {Interrupted, "Verifying", "Degraded/EtcdUnhealthy"},
+		"its config change runs":           {Active, "Verifying", "Progressing/Job"},
+		"its installation is interrupted":  {Interrupted, "Installed", "Progressing/Job"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, 2, func(s *site) {
+				s.sweeps(1)
+				s.must(s.state.Record(store.Node{Cluster: "prod", Name: "n0", Run: "u1", State: c.state, Since: time.Now()}, store.Event{}))
+				s.working = map[string]Work{"prod/n0": c.work}
+				s.change(0, func(v *talos.Vitals) {
+					v.Member.Leader = 0
+					v.Etcd = talos.Etcd{State: "Preparing", Waiting: true}
+				})
+
+				s.sweeps(1)
+				s.is("n0", c.want)
+			})
+		})
+	}
+}
+
+func TestTheFirstProbeFindsANodeThatHasBeenOffSinceItsReboot(t *testing.T) {
+	withSite(t, 3, func(s *site) {
+		s.sweeps(1)
+		s.must(s.state.Record(store.Node{Cluster: "prod", Name: "n1", Run: "u1", State: "Rebooting", Since: time.Now().Add(-2 * rebootTime)}, store.Event{}))
+		s.working = map[string]Work{"prod/n1": Active}
+		s.power = bmc.Off
+		s.kill(1)
+		s.restart()
+
+		s.sweeps(1)
+		s.is("n1", "Down/PoweredOff")
+	})
+}
+
 func TestANodeThatStaysOffInItsTurnIsFoundBeforeTheRolloutGivesUp(t *testing.T) {
 	withSite(t, 3, func(s *site) {
 		s.sweeps(1)

@@ -20,6 +20,20 @@ func (c *cluster) findQuorum() diagnosis.Quorum {
 	return diagnosis.QuorumLost
 }
 
+// noteLostEtcd keeps an interrupted rollout from hiding a control plane that waits for an etcd which no other one has.
+// Such a rollout cannot be resumed.
+func (c *cluster) noteLostEtcd() {
+	if slices.ContainsFunc(c.nodes, (*node).hasLeader) {
+		return
+	}
+
+	for _, n := range c.nodes {
+		if n.interrupted && n.isInRollout() && n.answers() && n.vitals.Etcd.Waiting {
+			n.working = false
+		}
+	}
+}
+
 // presumeMembers is for an empty state. A control plane that is still being installed shows that its cluster is new.
 func (c *cluster) presumeMembers() {
 	waitsForOthers := func(n *node) bool { return n.controlPlane && n.answers() && n.known.Installing == nil && !n.working }
