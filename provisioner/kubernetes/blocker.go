@@ -58,6 +58,9 @@ func (c *Cluster) blockers(ctx context.Context, node string, o DrainOptions) (ma
 		if pod.Spec.NodeName == "" || s.stays(pod) || operators.IsGitLabJob(pod) { // a drain waits for such a job
 			continue
 		}
+		if pod.Labels[labelName] == probeName { // it ends by itself, a moment after the job that has started it
+			continue
+		}
 		if blocker, blocked := s.blocker(ctx, pod, o); blocked {
 			found[blocker.Node] = append(found[blocker.Node], blocker)
 		}
