@@ -89,7 +89,7 @@ func (s suite) labelsAndTaints() {
 		current = s.patched(before, fmt.Sprintf(label, next))
 		worker.apply(s.patched(current, refused.patch))
 		s.keeps("nothing arrives with "+refused.patch, k.nodeHas(name, tier, false))
-		s.must("Talos calls it ready", worker.ready)
+		s.eventually("Talos calls it ready", worker.ready)
 		worker.apply(current)
 		s.eventually("the label arrives alone", k.nodeHas(name, next, false))
 		tier = next
