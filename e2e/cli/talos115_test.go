@@ -3,10 +3,12 @@ package cli_test
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -105,4 +107,40 @@ func TestTheTimeServerThatThePlanAdvisesReachesNodesWhosePatchesConfigureTheNetw
 
 	put(t, s.Fleet, "p.yaml", "machine: {time: {servers: [10.0.0.1]}}\n")
 	s.provision("config", "diff").says(t, exitFailed, "machine.time.servers")
+}
+
+func TestI24AnInterruptedConfigChangeDoesNotHideThatEtcdHasLostItsData(t *testing.T) {
+	t.Parallel()
+
+	s := newRenderedSite(t, fleet.Config{Clusters: oneAndTwoWorkers, TalosVersion: talos115}, "v1.35.0", "")
+	m := s.machine("node-01")
+	s.provision("install", "--yes").says(t, exitDone) // the state now knows the cluster's etcd
+
+	put(t, s.Fleet, "p.yaml", "machine: {sysctls: {vm.swappiness: '1'}}\n")
+
+	var isTried atomic.Bool
+
+	release := make(chan struct{})
+	m.BeforeAnswer(func(r talosnode.ApplyRequest) {
+		if !r.DryRun {
+			isTried.Store(true)
+			<-release
+		}
+	})
+
+	p := startCommand(t, "config", "apply", "--cluster", "prod", "--no-drain", "--yes", "-o", "json", "--config", s.ConfigFile())
+	s.awaitMachine("the config is tried", isTried.Load)
+	_ = p.cmd.Process.Kill() // end reports a process that goes on
+	p.end()
+	close(release)
+
+	s.undergo("node-01", fleet.PowerLoss)
+	if err := m.Disk.Update(func(d *talosnode.DiskState) { d.EtcdMember = 0 }); err != nil {
+		t.Fatal(err)
+	}
+	s.undergo("node-01", fleet.PowerReturn)
+
+	s.awaitMachine("the diagnosis advises a restore", func() bool {
+		return strings.Contains(s.provision("cluster", "health").out, "next: restore etcd")
+	})
 }

@@ -99,3 +99,35 @@ func hasOnlyWhatWasBackedUp(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) 
 		}
 	}
 }
+
+func TestI24TheDiagnosisOfRealTalosAdvisesARestoreBeforeAnInterruptedRollout(t *testing.T) {
+	slow(t)
+	t.Parallel()
+
+	runSteps(t, taloslab.Spec{Name: "prod", ControlPlanes: 1}, func(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
+		t.Helper()
+
+		recipient := shell(l, "age-keygen -o ../backup.key && age-keygen -y ../backup.key")
+		l.WriteFile("provision.yaml", "state: /run/lab/home/state\nipxeDir: /run/lab/ipxe\ndhcp: {mode: off}\nbackup: {recipients: ["+recipient+"]}\n")
+		enter(l, "provision cluster backup take prod")
+
+		l.WriteFile("configs/prod/all/50-sysctl.yaml", "{apiVersion: v1alpha1, kind: SysctlConfig, params: {net.core.somaxconn: '8192'}}\n")
+		enter(l, "provision config apply --cluster prod --yes >apply.log 2>&1 & "+
+			"until grep -q Verifying apply.log; do kill -0 $! || exit 1; sleep 0.2; done; kill -9 $!; wait $!; test $? = 137")
+
+		m := c.Rack.Machines()[0]
+		if err := m.PowerOff(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+
+		l.Await(time.Minute, func(context.Context) error { return c.Nodes[0].WipeEphemeral() })
+
+		if err := m.PowerOn(t.Context(), redfishtest.Boot{}); err != nil {
+			t.Fatal(err)
+		}
+
+		enter(l, "until provision cluster health prod | grep 'next: restore etcd'; do sleep 2; done")
+		enter(l, restoreProd)
+		enter(l, "provision resume --cluster prod && until provision cluster health prod; do sleep 2; done")
+	})
+}

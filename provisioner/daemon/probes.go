@@ -305,7 +305,9 @@ func (d *Daemon) Statuses(_ context.Context, cluster string) ([]web.NodeStatus, 
 	for _, n := range g.Tree.Nodes {
 		if cluster == "" || n.Cluster == cluster {
 			health := d.prober.healthOf(l, settings, n, false)
-			if working[n.ID()] != probe.Idle && !probe.IsOffSince(health, changed[n.ID()]) {
+			// The probe has allowed for a job that had lost its process before.
+			isJudged := working[n.ID()] == probe.Interrupted && health.Checked.After(changed[n.ID()])
+			if working[n.ID()] != probe.Idle && !isJudged && !probe.IsOffSince(health, changed[n.ID()]) {
 				health = d.prober.healthOf(l, settings, n, true)
 			}
 			statuses = append(statuses, web.NodeStatus{Cluster: n.Cluster, Node: n.Name, Health: health, Sync: syncOf(n, health)})

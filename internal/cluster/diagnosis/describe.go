@@ -216,6 +216,14 @@ func (e examination) describeNoQuorum(nodes []Node) Diagnosis {
 		}
 	}
 
+	if empty := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.EmptyEtcd }); 2*len(empty) > e.planes.all {
+		return Diagnosis{
+			Summary:  "etcd has lost its data",
+			Evidence: []string{say(empty, "has no data of etcd", "have no data of etcd") + ", so no quorum can return."},
+			Next:     adviseRestore(),
+		}
+	}
+
 	logs := advice.ByHand("check `talosctl logs etcd` on the control planes, and the network between them").If("if it stays so")
 	repair := advice.ConfigApply.Of(e.Cluster).Run().After("revert it in the inventory").If("if a change of their network came before")
 	restore := adviseRestore().If("if most of them have lost their data")

@@ -120,6 +120,8 @@ type MachineFacts struct {
 	NeverReady bool `json:"neverReady,omitempty"`
 	// AwaitsEtcd means that its etcd has not started, as before a bootstrap.
 	AwaitsEtcd bool `json:"awaitsEtcd,omitempty"`
+	// EmptyEtcd means that Talos has found no data of etcd. Before 1.15, it does not tell that from the pull of the image.
+	EmptyEtcd bool `json:"emptyEtcd,omitempty"`
 	// OwnNetwork means that the inventory's network settings do not reach its machine config. It is only set while its clock is not in sync.
 	OwnNetwork bool `json:"ownNetwork,omitempty"`
 	// Swapped says how the machine behind its BMC differs from its file, or is "".

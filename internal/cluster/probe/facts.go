@@ -24,6 +24,7 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	m := diagnosis.MachineFacts{ControlPlane: n.controlPlane, Install: n.Install, BMC: n.BMC.Address, Starting: power.isStarting()}
 	m.NeverReady = n.known.Installing != nil
 	m.AwaitsEtcd = n.answers() && n.vitals.Etcd.Waiting
+	m.EmptyEtcd = m.AwaitsEtcd && n.vitals.Etcd.Phase != "" && n.vitals.Etcd.ID == ""
 	m.SameName = n.foreign != "" && n.vitals.Kubernetes.Name == n.Name
 
 	if key, agrees, why := identity.Compare([]identity.Facts{n.Facts()}, n.behindBMC); key != "" && !agrees {
