@@ -34,6 +34,11 @@ type Config struct {
 	// certificate, as hex or as base64, with or without "sha256/" in front. If it is set, no
 	// authority is needed, and CAFile and Insecure are ignored.
 	Fingerprint string
+	// PinCommand is the command line that saves the BMC's key as Fingerprint. The error of an unknown or changed key names it.
+	PinCommand string
+	// ServersOnly is for an address at which any device may answer. The password is only sent if the service root can be
+	// read without it, and has Systems. IPMI needs no such care: there the BMC proves first that it knows the password (RAKP 2).
+	ServersOnly bool
 	// Insecure accepts any certificate of this BMC.
 	Insecure bool
 	// LegacyTLS also allows TLS 1.0 and 1.1 and ciphers with RSA key exchange. Some old BMCs need

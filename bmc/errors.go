@@ -30,6 +30,8 @@ var (
 	ErrForbidden = errors.New("the BMC user has insufficient privileges")
 	// ErrUnreachable: there was no answer from the BMC.
 	ErrUnreachable = errors.New("the BMC is unreachable")
+	// ErrUnidentified: Config.ServersOnly has kept the password from a device.
+	ErrUnidentified = errors.New("it does not show that it is a server's BMC, and got no password")
 	// ErrOverrideNotKept: the BMC accepted a boot override, but does not show it (I4).
 	ErrOverrideNotKept = errors.New("the BMC accepted the boot override but did not keep it")
 	// ErrOverrideRefused: every way to write the boot override was refused.
@@ -67,6 +69,7 @@ var hints = []struct {
 	text string
 }{
 	{ErrUnauthorized, "check bmc.username (now %q) and the variable or file its password comes from; the login was not retried, to avoid a lockout"},
+	{ErrUnidentified, "if it is one, name its address alone in --bmc, and not in a range"},
 	{ErrNoAccount, "set bmc.username, and bmc.passwordEnv or bmc.passwordFile"},
 	{ErrPasswordChange, "change the password of %q in the BMC's web UI or by a PATCH of Password to the account that the BMC names, then update the variable or file of bmc.passwordEnv or bmc.passwordFile"},
 	{ipmi.ErrPrivilege, "grant %q that level for IPMI over LAN in the BMC's web UI, or change bmc.ipmiPrivilege (default: operator)"},
@@ -165,6 +168,10 @@ func (c *Client) explain(operation string, err error) error {
 	if errors.Is(err, ErrUnauthorized) && c.cfg.PasswordSource != "" {
 		told.Hint += "; the password is from " + c.cfg.PasswordSource
 	}
+	// A certificate that the configured CA does not vouch for is no first contact.
+	if key, ok := errors.AsType[*KeyError](err); ok && c.cfg.PinCommand != "" && (key.Pinned != "" || c.cfg.CAFile == "") {
+		told.Hint = AdvisePin(c.cfg.PinCommand)
+	}
 	byHand := ""
 	if strings.HasPrefix(c.endpoint, "http") {
 		byHand = strings.Replace(tryIt, "ADDRESS", c.endpoint, 1)
@@ -183,7 +190,11 @@ func unreachable(ctx context.Context, err error) error {
 	if errors.Is(err, errBodyTooLarge) {
 		return err
 	}
-	if kind := tlsKind(err); kind != nil {
+	kind := tlsKind(err)
+	if key, is := errors.AsType[*KeyError](kind); is { // the network works, so the text does not blame it
+		return key
+	}
+	if kind != nil {
 		return fmt.Errorf("%w: %w: %w", ErrUnreachable, kind, err)
 	}
 	return fmt.Errorf("%w: %w", ErrUnreachable, err)

@@ -3,7 +3,6 @@ package bmc
 import (
 	"context"
 	"crypto/sha256"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -81,8 +80,6 @@ type account struct {
 	warned    sync.Map             // the paths for which an odd answer was logged
 	root      rootDocument         // not written after the log-in
 	tape      atomic.Pointer[tape] // the latest recording of the console
-
-	certificate atomic.Pointer[x509.Certificate] // of the latest connection
 
 	// These are protected by endpoint.mu.
 	users int
@@ -200,7 +197,6 @@ func (p *Pool) account(address *url.URL, cfg Config) (*account, error) {
 			transport.DialContext = p.DialContext
 		}
 		a = &account{key: key, at: at, gate: at.gate, transport: transport, secrets: newSecrets(cfg.Username, cfg.Password)}
-		a.recordCertificates(transport.TLSClientConfig)
 		at.accounts[key] = a
 	}
 	a.users++

@@ -31,7 +31,12 @@ func (c redfish) connect(ctx context.Context) error {
 func (c *Client) readRoot(ctx context.Context) error {
 	r := rootRequest(c.cfg)
 	_, err := c.fetch(ctx, r, dialTries, &c.root)
-	if errors.Is(err, ErrUnauthorized) {
+	switch {
+	case c.cfg.ServersOnly && errors.Is(err, ErrUnauthorized):
+		return fmt.Errorf("%w: it demands a login even for %s", ErrUnidentified, serviceRoot)
+	case c.cfg.ServersOnly && err == nil && c.root.Systems == "":
+		return fmt.Errorf("%w: %s has no Systems", ErrUnidentified, serviceRoot)
+	case errors.Is(err, ErrUnauthorized):
 		r.auth = authBasic
 		_, err = c.fetch(ctx, r, dialTries, &c.root)
 	}

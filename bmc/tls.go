@@ -1,11 +1,13 @@
 package bmc
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 
 	"github.com/talos-provision/provision/internal/input"
@@ -47,14 +49,91 @@ func allowLegacy(c *tls.Config) {
 	}
 }
 
-// wrongKey means that a BMC has another key than the pinned one.
-type wrongKey struct{ want, got string }
+// KeyError means that a BMC has presented a key that is not trusted, and so has received no request. It is also ErrUnreachable.
+type KeyError struct {
+	// Pinned is Config.Fingerprint, or "" if there is none, and no authority vouches for the certificate.
+	Pinned    string
+	Presented string
 
-func (w *wrongKey) Error() string {
-	return fmt.Sprintf("its key has the fingerprint %s, expected %s", w.got, w.want)
+	unverified error // why no authority does
 }
 
-func (w *wrongKey) Unwrap() error { return errFingerprint }
+// Error implements error.
+func (e *KeyError) Error() string {
+	if e.Pinned == "" {
+		return fmt.Sprintf("%v (its key has the fingerprint %s): %v", errCertificate, e.Presented, e.unverified)
+	}
+
+	return fmt.Sprintf("%v from %s to %s", errFingerprint, e.Pinned, e.Presented)
+}
+
+// Unwrap returns the kinds of the error.
+func (e *KeyError) Unwrap() []error {
+	if e.Pinned == "" {
+		return []error{ErrUnreachable, errCertificate, e.unverified}
+	}
+
+	return []error{ErrUnreachable, errFingerprint}
+}
+
+// FindChangedKey returns nil unless an error is about another key than the pinned one.
+func FindChangedKey(err error) *KeyError {
+	if key, is := errors.AsType[*KeyError](err); is && key.Pinned != "" {
+		return key
+	}
+
+	return nil
+}
+
+// AdvisePin returns the remedy for a key that a command of provision can save.
+func AdvisePin(command string) string {
+	return "compare the fingerprint with the BMC's web UI, and save it with `" + command + "`"
+}
+
+// ReadKey returns the fingerprint of a BMC's key, if cfg trusts it, or "" without TLS. It only makes a handshake, and sends no request.
+func (p *Pool) ReadKey(ctx context.Context, cfg Config) (string, error) {
+	cfg.Username, cfg.Password = "", ""
+
+	c, err := p.client(ctx, cfg)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = c.Close(ctx) }() // there is no session
+
+	address, err := parseAddress(cfg.Address)
+	if err != nil || address.Scheme != bmcaddr.HTTPS {
+		return "", err
+	}
+
+	ctx, cancel := within(ctx, c.cfg.Timeouts.Dial)
+	defer cancel()
+
+	key, err := c.shakeHands(ctx, &address.URL)
+	if err != nil {
+		return "", c.explain("read the key", unreachable(ctx, err))
+	}
+
+	return key, nil
+}
+
+func (c *Client) shakeHands(ctx context.Context, address *url.URL) (string, error) {
+	plain, err := c.transport.DialContext(ctx, "tcp", hostPort(address))
+	if err != nil {
+		return "", err
+	}
+
+	trust := c.transport.TLSClientConfig.Clone()
+	trust.ServerName = address.Hostname()
+
+	secured := tls.Client(plain, trust)
+	defer func() { _ = secured.Close() }() // nothing was sent
+
+	if err := secured.HandshakeContext(ctx); err != nil {
+		return "", err
+	}
+
+	return Fingerprint(secured.ConnectionState().PeerCertificates[0]), nil
+}
 
 // pin makes the key of the certificate the only criterion, as in HTTP public key pinning (RFC 7469
 // 2.4). The authority, name and dates in a BMC's certificate are usually meaningless. The key is
@@ -67,10 +146,10 @@ func pin(c *tls.Config, fingerprint string) error {
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		if len(state.PeerCertificates) == 0 {
-			return &wrongKey{want: want, got: "none"}
+			return &KeyError{Pinned: want, Presented: "none"}
 		}
 		if got := Fingerprint(state.PeerCertificates[0]); got != want {
-			return &wrongKey{want: want, got: got}
+			return &KeyError{Pinned: want, Presented: got}
 		}
 		return nil
 	}
@@ -84,30 +163,6 @@ func Fingerprint(certificate *x509.Certificate) string {
 	return bmcaddr.Fingerprint(sha256.Sum256(certificate.RawSubjectPublicKeyInfo)).String()
 }
 
-// Fingerprint returns the fingerprint of the key that the BMC presented last, or "" without TLS.
-func (c *Client) Fingerprint() string {
-	if certificate := c.certificate.Load(); certificate != nil {
-		return Fingerprint(certificate)
-	}
-	return ""
-}
-
-// recordCertificates keeps the certificate of each connection that has passed the configured checks.
-func (a *account) recordCertificates(c *tls.Config) {
-	verify := c.VerifyConnection
-	c.VerifyConnection = func(state tls.ConnectionState) error {
-		if verify != nil {
-			if err := verify(state); err != nil {
-				return err
-			}
-		}
-		if len(state.PeerCertificates) > 0 {
-			a.certificate.Store(state.PeerCertificates[0])
-		}
-		return nil
-	}
-}
-
 // parseFingerprint converts a fingerprint to the form that Fingerprint returns.
 func parseFingerprint(s string) (string, error) {
 	if sum, ok := bmcaddr.ParseFingerprint(s); ok {
@@ -119,7 +174,7 @@ func parseFingerprint(s string) (string, error) {
 // Kinds of ErrUnreachable that are caused by TLS.
 var (
 	errCertificate    = errors.New("the BMC's certificate is not trusted")
-	errFingerprint    = errors.New("the BMC's key is not the expected one")
+	errFingerprint    = errors.New("the BMC's key has changed")
 	errBadCertificate = errors.New("the BMC's certificate is malformed")
 	errOldTLS         = errors.New("the BMC and this client have no TLS version or cipher in common")
 )
@@ -138,10 +193,10 @@ func tlsKind(err error) error {
 		verify    *tls.CertificateVerificationError
 	)
 	switch {
-	case errors.Is(err, errFingerprint):
-		return errFingerprint
+	case FindChangedKey(err) != nil:
+		return FindChangedKey(err)
 	case errors.As(err, &verify) && len(verify.UnverifiedCertificates) > 0:
-		return &untrusted{fingerprint: Fingerprint(verify.UnverifiedCertificates[0])}
+		return &KeyError{Presented: Fingerprint(verify.UnverifiedCertificates[0]), unverified: verify}
 	case errors.As(err, &authority), errors.As(err, &host), errors.As(err, &invalid), errors.As(err, &verify):
 		return errCertificate
 	case strings.Contains(err.Error(), "tls: failed to parse certificate"): // this error has no type
@@ -155,12 +210,3 @@ func tlsKind(err error) error {
 	}
 	return nil
 }
-
-// untrusted is errCertificate with the key that could be pinned.
-type untrusted struct{ fingerprint string }
-
-func (u *untrusted) Error() string {
-	return fmt.Sprintf("%v (its key has the fingerprint %s)", errCertificate, u.fingerprint)
-}
-
-func (u *untrusted) Unwrap() error { return errCertificate }

@@ -38,7 +38,7 @@ func (s *Service) Start(addr string) error {
 	s.mu.Unlock()
 
 	tlsListener := tls.NewListener(ln, &tls.Config{
-		Certificates: []tls.Certificate{*cert}, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
+		GetCertificate: s.presentCertificate, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
 	})
 	go func() {
 		defer s.work.Done()
@@ -96,6 +96,22 @@ func (s *Service) CertificatePEM() []byte {
 		return nil
 	}
 	return encodePEM(s.served.Certificate...)
+}
+
+// ReplaceCertificate gives a started service another certificate, as a firmware update or a reset to factory settings may.
+// Connections that are open keep the old one.
+func (s *Service) ReplaceCertificate(certificate *tls.Certificate) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.served = certificate
+}
+
+func (s *Service) presentCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return s.served, nil
 }
 
 // Close ends the listener and all connections, delays and pending power changes, and waits for

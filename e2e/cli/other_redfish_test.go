@@ -79,7 +79,7 @@ func TestTheProposedBasicAuthenticationWorksAndIsSaved(t *testing.T) {
 	provision(t, onFleet(f, "node-01", "power", "status")...).says(t, exitDone)
 }
 
-func TestDiscoverPinsAKeyButNeverReplacesAPin(t *testing.T) {
+func TestDiscoverPinsAKeyButReplacesNoPinUnconfirmed(t *testing.T) {
 	t.Parallel()
 	const other = "sha256//fOiRM87wtR+Z5SMTvDh5vZ6+MQdb2c4iJMDAeL8lug="
 	f := startFleet(t, fleet.Config{Nodes: 1})
@@ -90,7 +90,7 @@ func TestDiscoverPinsAKeyButNeverReplacesAPin(t *testing.T) {
 	}
 	provision(t, onFleet(f, "node-01", "power", "status")...).says(t, exitDone)
 	edit(t, f, "nodes/demo/node-01.yaml", pinned, other)
-	discover(t, f, "--pin", "--insecure", "--write").says(t, exitFailed, pinned)
+	discover(t, f, "--pin", "--insecure", "--write").says(t, exitRefused, pinned)
 	if got := loadOnlyBMC(t, f).Fingerprint; got != other {
 		t.Errorf("the pin became %s", got)
 	}

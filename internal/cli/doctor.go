@@ -165,7 +165,7 @@ func (s *session) checkInventory(o *doctor.Options) (_ []doctor.Finding, cluster
 			o.Schematics = append(o.Schematics, n.SchematicID)
 		}
 		if n.BMC.Address != "" {
-			o.BMCs = append(o.BMCs, doctor.BMC{Node: n.ID(), Config: host.BMC(n.BMC)})
+			o.BMCs = append(o.BMCs, doctor.BMC{Node: n.ID(), Config: host.BMC(n)})
 		}
 	}
 	finding.Message = fmt.Sprintf("%s, %d with a BMC address", english.Plural(len(nodes), "node", ""), len(o.BMCs))

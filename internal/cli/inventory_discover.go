@@ -32,6 +32,7 @@ type discoverFlags struct {
 	timeout                                                       time.Duration
 	basicAuth, insecure, pin, write, install                      bool
 	changed                                                       func(flag string) bool
+	nodes                                                         map[string]bool // those of --node, by cluster/name; nil without it
 	held                                                          map[string]bool // by cluster/name
 	completion                                                    completion
 }
@@ -61,8 +62,13 @@ Credentials and TLS settings come from the flags. Without them, they come from t
 with that bmc.address, or from _defaults.yaml. Settings that the defaults lack are saved
 in the new files, except passwords.
 
-With --pin, each BMC's key is saved instead of --insecure, and later commands accept only
-that key. Without --bmc, --pin queries the BMCs that the cluster's nodes already have.
+At the first contact with a BMC whose certificate no CA verifies, its key is saved as
+bmc.fingerprint, and later commands accept only that key. With --insecure, insecure: true
+or a CA, only --pin saves it. If a key has changed, --pin --write shows both fingerprints,
+and asks before it sends the password to the new key. Without --bmc, --pin queries the
+BMCs that the cluster's nodes already have, or those of --node.
+
+In a range, only a device whose Redfish service root lists Systems gets the password.
 
 Writes are atomic per file, and never overwrite concurrent edits. Nothing is written if
 the resulting inventory would be invalid.
@@ -77,7 +83,7 @@ and need your decision, and the others were written.`,
 		Example: `  provision inventory discover --bmc 10.99.0.0/28 --cluster k8s-prod
   provision inventory discover --bmc bmcs.txt --cluster k8s-prod --write
   provision inventory discover --bmc 10.99.0.15 --cluster k8s-prod --install --complete --write
-  provision inventory discover --cluster k8s-prod --pin --write`,
+  provision inventory discover --cluster k8s-prod --node node-02 --pin --write`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			f.changed = cmd.Flags().Changed
@@ -88,10 +94,10 @@ and need your decision, and the others were written.`,
 	f.addBMCFlags(p)
 	p.StringVar(&f.nameFormat, "name-format", "node-%02d", "name pattern for new nodes; numbering continues after the highest number in the cluster")
 	p.BoolVar(&f.install, "install", false, "mark the new nodes install: true, so that the next installation of the cluster includes them")
-	p.BoolVar(&f.pin, "pin", false, "save the key that each BMC presents as bmc.fingerprint, unless the node has one and is not on hold")
+	p.BoolVar(&f.pin, "pin", false, "save the key that each BMC presents as bmc.fingerprint, also if it has changed or needs no pin")
 	f.completion.addFlags(p)
 	p.BoolVar(&f.write, "write", false, "write the files, instead of showing what would be written")
-	a.addYes(c, "with --write: replace the serials and MACs of a held node without asking")
+	a.addYes(c, "with --write: take changed keys, and the new serials and MACs of a held node, without asking")
 	return c
 }
 
@@ -135,6 +141,9 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 	if err := f.check(a.flags.cluster); err != nil {
 		return err
 	}
+	if a.flags.nodes != "" && !f.pinsInventory() {
+		return usageError("--node has no effect here: it selects the BMCs for --pin without --bmc")
+	}
 	s, err := a.open()
 	if err != nil {
 		return err
@@ -143,7 +152,7 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 		return err
 	}
 	if f.pinsInventory() {
-		if err := f.takeBMCsOf(s.tree, a.flags.cluster); err != nil {
+		if err := f.takeBMCsOf(s.tree, a.flags); err != nil {
 			return err
 		}
 	}
@@ -155,10 +164,12 @@ func (a *app) inventoryDiscover(ctx context.Context, f discoverFlags) error {
 	if err != nil {
 		return err
 	}
-	adviseTrustFlags(seen)
+	if f.nodes != nil { // a BMC may have more systems than were selected (I16)
+		seen = slices.DeleteFunc(seen, func(s discovery.Sighting) bool { return s.Node == nil })
+	}
 	d := &discoveryResult{app: a, dir: s.config.Inventory, stopped: stopped}
 	d.report, err = discovery.Propose(seen, s.tree, discovery.Options{
-		Inventory: s.config.Inventory, Cluster: a.flags.cluster, NameFormat: f.nameFormat, BMC: fields, Install: f.install, Pin: f.pin, Held: f.held,
+		Inventory: s.config.Inventory, Cluster: a.flags.cluster, NameFormat: f.nameFormat, BMC: fields, Install: f.install, Held: f.held,
 	})
 	if err == nil && f.completion.complete {
 		err = f.completion.apply(s, &d.report)
@@ -210,15 +221,22 @@ func (s *session) scanBMCs(ctx context.Context, f discoverFlags) (seen []discove
 	scanner := discovery.Scanner{
 		ConnectTimeout: f.timeout,
 		OnSighting:     s.printSighting,
-		Dial: func(ctx context.Context, n inventory.Node) (discovery.BMC, error) {
-			client, err := h.Client(ctx, n)
+		Dial: func(ctx context.Context, n inventory.Node, serversOnly bool) (discovery.BMC, error) {
+			client, err := h.ScanClient(ctx, n, serversOnly)
 			if err != nil {
 				return nil, err
 			}
 			return f.completion.watch(n, client), nil
 		},
+		ReadKey: func(ctx context.Context, n inventory.Node) (string, error) { return o.BMCs.ReadKey(ctx, host.BMC(n)) },
+	}
+	if f.pin && f.write {
+		if err := s.takeChangedKeys(ctx, scanner, f, jobs); err != nil {
+			return nil, nil, false, err
+		}
 	}
 	seen, stopped, err = scanner.Scan(ctx, jobs)
+	s.adviseOnKeys(seen)
 	return seen, fields, stopped, err
 }
 
@@ -252,16 +270,15 @@ func (a *app) discoverJobs(ctx context.Context, f discoverFlags, c settings.File
 	for _, t := range targets {
 		nodes := selectNodesOfSystem(known[t.Endpoint], t)
 		if len(nodes) == 0 {
-			jobs = append(jobs, discovery.Job{Target: t, BMC: f.applyTo(defaults)})
+			jobs = append(jobs, discovery.Job{Target: t, BMC: f.applyTo(defaults), Pin: f.pin})
 		}
 		for _, n := range nodes { // a BMC of several systems has several nodes
-			login := f.applyTo(n.BMC)
-			if f.pin && f.held[n.ID()] { // a new board has a new key
-				login.Fingerprint = ""
+			if f.nodes == nil || f.nodes[n.ID()] {
+				jobs = append(jobs, discovery.Job{Target: t, BMC: f.applyTo(n.BMC), Node: n, Pin: f.pin})
 			}
-			jobs = append(jobs, discovery.Job{Target: t, BMC: login, Node: n})
 		}
 	}
+	discovery.SharePins(ctx, jobs, tree.Nodes)
 	return jobs, f.newFields(defaults), a.checkAccounts(ctx, jobs)
 }
 

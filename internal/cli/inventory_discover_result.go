@@ -147,6 +147,7 @@ func (d *discoveryResult) print(write bool, answered int) error {
 	}
 	d.printProblems()
 	d.printPinCommand()
+	d.printNamingCommand()
 	if !write {
 		for _, c := range d.report.Changes {
 			say(d.out, "\n%s", lines(c.Diff()))
@@ -161,6 +162,9 @@ func (d *discoveryResult) print(write bool, answered int) error {
 			if len(p.Repairs) > 0 && slices.Contains(d.written, p.File) {
 				say(d.out, "next: commit and push %s, and then run %s\n", p.File, advice.Release.Of(p.Node.Cluster, p.Name).Inline())
 			}
+		}
+		if slices.ContainsFunc(d.report.Proposals, func(p discovery.Proposal) bool { return p.HasNewKey() }) {
+			say(d.out, "a daemon that follows git accepts the new keys once you have pushed them\n")
 		}
 	case !write && len(d.report.Changes) > 0 && !d.stopped:
 		say(d.out, "nothing was written: pass --write to write these files to %s\n", d.dir)

@@ -93,7 +93,7 @@ var rules = map[string]rule{
 	"inventory list":     fileRule,
 	"inventory show":     {selects: selectionFlags, uses: fileFlags, formats: sharedFormats, argument: aNode, readsDaemonCommit: true},
 	"inventory render":   {selects: selectionFlags, uses: fileFlags, argument: clusterOrNodes, readsDaemonCommit: true},
-	"inventory discover": {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, rewritesInventory: true},
+	"inventory discover": {selects: oneNodeFlags, uses: daemonFlags, formats: sharedFormats, argument: aCluster, rewritesInventory: true},
 	"inventory import":   {selects: clusterFlag, uses: fileFlags, formats: sharedFormats},
 
 	"assets":      {uses: fileFlags, formats: sharedFormats, readsDaemonCommit: true},

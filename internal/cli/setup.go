@@ -195,9 +195,6 @@ const credentialsTemplate = `bmc:
 {{- else}}
   passwordEnv: BMC_PASSWORD
 {{- end}}
-{{- if not .VerifiesCertificates}}
-  insecure: true # accepts any certificate; prefer pinning each BMC's fingerprint
-{{- end}}
 `
 
 // render fills in a template of a YAML file.

@@ -94,11 +94,6 @@ func (s *setup) keepCredentials(out io.Writer, f flags, e *encryption) error {
 	return e.EnsureRule(filepath.Join(e.Dir, passwordFile))
 }
 
-// VerifiesCertificates reports whether the existing inventory has a CA or a fingerprint for a BMC.
-func (s *setup) VerifiesCertificates() bool {
-	return slices.ContainsFunc(append(s.listBMCs(), s.readDefaultBMC()), func(b inventory.BMC) bool { return b.CAFile != "" || b.Fingerprint != "" })
-}
-
 // credentialFlags returns the answers as flags of discover, which saves them beside each address that it adds.
 func (s *setup) credentialFlags() []string {
 	args := []string{"--username", s.Username}
@@ -106,9 +101,6 @@ func (s *setup) credentialFlags() []string {
 		args = append(args, "--password-env", "BMC_PASSWORD")
 	} else {
 		args = append(args, "--password-file", s.PasswordFile)
-	}
-	if !s.VerifiesCertificates() {
-		args = append(args, "--insecure")
 	}
 	return args
 }
@@ -136,6 +128,9 @@ func (s *setup) printNextSteps(out io.Writer, f flags) error {
 		discover = append(discover, s.credentialFlags()...)
 	}
 	if s.hasBMCAddresses() && s.bmcs == "" {
+		if slices.ContainsFunc(s.listBMCs(), discovery.AwaitsFirstContact) {
+			return tell(out, "\nNext: %s\n", f.propose("inventory discover", "--cluster", s.cluster, "--pin", "--write"))
+		}
 		return tell(out, "\nNext: %s\n", f.propose("plan", "--cluster", s.cluster))
 	}
 	return tell(out, "\nNext: %s\n", f.propose("inventory discover", discover...))

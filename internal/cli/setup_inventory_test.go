@@ -43,12 +43,13 @@ func TestInitLeavesAnExistingInventoryAsItIs(t *testing.T) {
 	const discover = "provision inventory discover --cluster k8s-dev --bmc FIRST-BMC,SECOND-BMC --install --write"
 	const credentials = " --username provisioner --password-env BMC_PASSWORD"
 	for name, tt := range map[string]struct{ defaultsFile, added, next string }{
-		"without BMCs":          {"_defaults.yaml", "", discover + credentials + " --insecure"},
-		"another suffix":        {"_defaults.yml", "", discover + credentials + " --insecure"},
-		"defaults of a cluster": {"k8s-dev/_defaults.yaml", "", discover + credentials + " --insecure"},
+		"without BMCs":          {"_defaults.yaml", "", discover + credentials},
+		"another suffix":        {"_defaults.yml", "", discover + credentials},
+		"defaults of a cluster": {"k8s-dev/_defaults.yaml", "", discover + credentials},
 		"a CA":                  {"_defaults.yaml", "bmc: {caFile: ca.pem}", discover + credentials},
 		"credentials":           {"_defaults.yaml", "bmc: {username: op, passwordEnv: OWN}", discover},
-		"complete":              {"_defaults.yaml", "bmc: {address: 127.80.128.1, username: op, passwordEnv: OWN}", "provision plan --cluster k8s-dev"},
+		"complete":              {"_defaults.yaml", "bmc: {address: 127.80.128.1, username: op, passwordEnv: OWN, caFile: ca.pem}", "provision plan --cluster k8s-dev"},
+		"no key":                {"_defaults.yaml", "bmc: {address: 127.80.128.1, username: op, passwordEnv: OWN}", "provision inventory discover --cluster k8s-dev --pin --write"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			enterReferenceInventory(t)

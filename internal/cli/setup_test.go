@@ -60,7 +60,7 @@ func TestInitWritesFilesThatTheProgramTakes(t *testing.T) {
 			if ignored := textOf(t, filepath.Join(dir, ".gitignore")); strings.Contains(ignored, "/bmc-password\n") != (tt.typed != "") {
 				t.Errorf("git ignores %q", ignored)
 			}
-			want := inventory.BMC{Address: "127.80.128.1", Username: "op: 1", PasswordEnv: "BMC_PASSWORD", Insecure: true}
+			want := inventory.BMC{Address: "127.80.128.1", Username: "op: 1", PasswordEnv: "BMC_PASSWORD"}
 			if name == "a proxy" {
 				want.Username = "provisioner"
 			}

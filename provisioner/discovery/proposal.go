@@ -39,6 +39,7 @@ type Proposal struct {
 	Repairs []string
 
 	attach     bool // the node has no bmc.address yet
+	pinsOnly   bool // its file gets a new key, and nothing about its machine
 	overwrites bool // one of Fields replaces a value of the file
 }
 
@@ -72,8 +73,6 @@ type Options struct {
 	BMC []Field
 	// Install marks new nodes install: true.
 	Install bool
-	// Pin gives each node without bmc.fingerprint that of the key which its BMC presented. Its file keeps no insecure: true.
-	Pin bool
 	// Held names the nodes that a person holds, as cluster/name. Their files follow the machine behind their BMC.
 	Held map[string]bool
 }
@@ -275,6 +274,7 @@ func attach(n inventory.Node, machines []*Proposal) {
 // fields selects the fields to write.
 func (d *decider) fields(p *Proposal) {
 	if p.Status != Answered || p.Action == Conflict {
+		d.pinConfirmedKey(p)
 		return
 	}
 	var has inventory.Node

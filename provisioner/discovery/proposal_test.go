@@ -13,7 +13,7 @@ import (
 
 // saw returns a BMC at an address that reported these facts.
 func saw(address string, facts identity.Facts) Sighting {
-	return Sighting{Job: Job{Target: Target{address, address + ":443"}}, Status: Answered, Identity: bmc.Identity{Vendor: "Acme", Model: "R1", Facts: facts}}
+	return Sighting{Job: Job{Target: Target{Address: address, Endpoint: address + ":443"}}, Status: Answered, Identity: bmc.Identity{Vendor: "Acme", Model: "R1", Facts: facts}}
 }
 
 // facts returns the facts of the n-th board of a chassis.

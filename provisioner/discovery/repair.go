@@ -38,9 +38,6 @@ func (d *decider) followRepair(p *Proposal, macs []string) {
 	if uuid := identity.NormalizeUUID(facts.UUID); n.UUID != "" && uuid != identity.NormalizeUUID(n.UUID) {
 		p.replace("uuid", []string{n.UUID}, usable(facts.UUID, uuid))
 	}
-	if d.options.Pin && n.BMC.Fingerprint != "" && n.BMC.Fingerprint != p.fingerprint {
-		p.replace("bmc.fingerprint", []string{n.BMC.Fingerprint}, p.fingerprint)
-	}
 	d.followNICs(p, macs)
 }
 

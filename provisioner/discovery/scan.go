@@ -36,6 +36,26 @@ type Job struct {
 	BMC inventory.BMC
 	// Node is the node of the inventory with this address, or nil.
 	Node *inventory.Node
+	// Key is the fingerprint that the BMC must present in place of BMC.Fingerprint, or "". Pin means that the node's file gets
+	// it. A scan sets both at a first contact.
+	Key string
+	Pin bool
+	// PinnedBy is the other node whose pin Key is, or nil.
+	PinnedBy *inventory.Node
+}
+
+// node returns the job's node with the settings for this scan.
+func (j Job) node() inventory.Node {
+	node := inventory.Node{Name: j.Endpoint}
+	if j.Node != nil {
+		node = *j.Node
+	}
+	node.BMC = j.BMC
+	address, system := j.split()
+	node.BMC.Address = address
+	node.BMC.System = cmp.Or(system, j.BMC.System)
+	node.BMC.Fingerprint = cmp.Or(j.Key, j.BMC.Fingerprint)
+	return node
 }
 
 // Sighting is the result of one job.
@@ -46,8 +66,6 @@ type Sighting struct {
 	Err      error        // otherwise
 	// Systems are the machines behind the BMC, if there are several.
 	Systems []string
-
-	fingerprint string // of the BMC's key; "" without TLS
 }
 
 // System is the name of the machine if its BMC has several, or the target names it. Otherwise it is "".
@@ -68,8 +86,10 @@ type BMC interface {
 // Scanner asks BMCs.
 type Scanner struct {
 	// Dial logs in to a node's BMC once. The node contains the expected facts of its machine, if
-	// there are any.
-	Dial func(ctx context.Context, n inventory.Node) (BMC, error)
+	// there are any. serversOnly is as in bmc.Config.
+	Dial func(ctx context.Context, n inventory.Node, serversOnly bool) (BMC, error)
+	// ReadKey is bmc.Pool.ReadKey for a node's BMC.
+	ReadKey func(ctx context.Context, n inventory.Node) (string, error)
 	// ConnectTimeout is how long an address may take to accept a connection. 0 means 3 s.
 	ConnectTimeout time.Duration
 	// OnSighting is called after each BMC, one call at a time. It may be nil.
@@ -80,9 +100,6 @@ type Scanner struct {
 // jobs. A BMC with several machines gives a result for each. If three BMCs in a row refuse the same
 // user and password, no others are asked, and stopped is true. The error means that ctx has ended.
 func (s Scanner) Scan(ctx context.Context, jobs []Job) (seen []Sighting, stopped bool, err error) {
-	if s.ConnectTimeout <= 0 {
-		s.ConnectTimeout = 3 * time.Second
-	}
 	run := &run{Scanner: s, gates: map[string]*gate{}, lists: map[string]func() []string{}}
 	seen = run.askAll(ctx, jobs)
 	if more := unseen(seen); len(more) > 0 {
@@ -166,15 +183,16 @@ func (r *run) ask(ctx context.Context, job Job) Sighting {
 	return s
 }
 
-func (r *run) knock(ctx context.Context, t Target) error {
+func (s Scanner) knock(ctx context.Context, t Target) error {
+	timeout := cmp.Or(max(s.ConnectTimeout, 0), 3*time.Second)
 	if _, ipmi := cutIPMI(t.Address); ipmi { // UDP has no connection
-		_, err := new(bmc.Pool).Reach(ctx, bmc.Config{Address: t.Address, Timeouts: bmc.Timeouts{Dial: r.ConnectTimeout}})
+		_, err := new(bmc.Pool).Reach(ctx, bmc.Config{Address: t.Address, Timeouts: bmc.Timeouts{Dial: timeout}})
 		if !errors.Is(err, bmc.ErrUnreachable) {
 			return nil // the log-in tells what else is wrong
 		}
 		return errors.Unwrap(err)
 	}
-	dialer := net.Dialer{Timeout: r.ConnectTimeout}
+	dialer := net.Dialer{Timeout: timeout}
 	connection, err := dialer.DialContext(ctx, "tcp", t.Endpoint)
 	if err != nil {
 		return err
@@ -184,6 +202,9 @@ func (r *run) knock(ctx context.Context, t Target) error {
 
 // identify logs in, reads the identity, and logs out.
 func (r *run) identify(ctx context.Context, s *Sighting) {
+	if s.Err = r.learnKey(ctx, &s.Job); s.Err != nil {
+		return
+	}
 	client, err := r.dial(ctx, s.Job)
 	if err != nil {
 		s.Err = err
@@ -192,9 +213,6 @@ func (r *run) identify(ctx context.Context, s *Sighting) {
 	s.Identity, err = client.Identify(ctx)
 	if err == nil || errors.Is(err, bmc.ErrAmbiguousSystem) {
 		s.Systems = r.systems(ctx, s.Job, client)
-	}
-	if secured, ok := client.(interface{ Fingerprint() string }); ok {
-		s.fingerprint = secured.Fingerprint()
 	}
 	s.Err = errors.Join(err, client.Close(ctx))
 }
@@ -205,15 +223,7 @@ func (r *run) dial(ctx context.Context, job Job) (BMC, error) {
 	if err := g.enter(ctx); err != nil {
 		return nil, err
 	}
-	node := inventory.Node{Name: job.Endpoint}
-	if job.Node != nil {
-		node = *job.Node
-	}
-	node.BMC = job.BMC
-	address, system := job.split()
-	node.BMC.Address = address
-	node.BMC.System = cmp.Or(system, job.BMC.System)
-	client, err := r.Dial(ctx, node)
+	client, err := r.Dial(ctx, job.node(), job.InRange && job.Node == nil)
 	outcome := unknown
 	switch {
 	case err == nil:

@@ -44,9 +44,10 @@ func server(profile redfishtest.Profile, n int) redfishtest.Config {
 
 // scanner returns a scanner that logs in as a run does.
 func scanner() Scanner {
-	return Scanner{Dial: func(ctx context.Context, n inventory.Node) (BMC, error) {
+	return Scanner{Dial: func(ctx context.Context, n inventory.Node, serversOnly bool) (BMC, error) {
 		client, err := bmc.Dial(ctx, bmc.Config{
 			Address: n.BMC.Address, Username: n.BMC.Username, Password: password, Insecure: n.BMC.Insecure, System: n.BMC.System, Expected: n.Facts(),
+			Fingerprint: n.BMC.Fingerprint, ServersOnly: serversOnly,
 		})
 		if err != nil {
 			return nil, err
@@ -183,10 +184,10 @@ func TestOneWrongPasswordAmongRightOnesDoesNotStopTheScan(t *testing.T) {
 	var one sync.Mutex
 	s := scanner()
 	dial := s.Dial
-	s.Dial = func(ctx context.Context, n inventory.Node) (BMC, error) {
+	s.Dial = func(ctx context.Context, n inventory.Node, serversOnly bool) (BMC, error) {
 		one.Lock()
 		defer one.Unlock()
-		return dial(ctx, n)
+		return dial(ctx, n, serversOnly)
 	}
 	seen, stopped := scan(t, s, jobs(t, &inventory.Tree{}, addresses...))
 	var refused []int
@@ -207,7 +208,7 @@ func TestSilentAddressesAndOtherServersAreTold(t *testing.T) {
 	good := start(t, server(redfishtest.Dell(), 1))
 	untrusted := jobs(t, &inventory.Tree{}, good.URL(), closed)
 	untrusted = append(untrusted, untrusted[0])
-	untrusted[2].BMC.Insecure = false
+	untrusted[2].BMC.Fingerprint = "sha256/fOiRM87wtR+Z5SMTvDh5vZ6+MQdb2c4iJMDAeL8lug0="
 	var told []string
 	s := scanner()
 	s.OnSighting = func(done, total int, _ Sighting) { told = append(told, fmt.Sprintf("%d/%d", done, total)) }
@@ -215,7 +216,7 @@ func TestSilentAddressesAndOtherServersAreTold(t *testing.T) {
 	if stopped || seen[0].Status != Answered || seen[1].Status != Unreachable {
 		t.Errorf("stopped %t, %+v", stopped, seen)
 	}
-	if seen[2].Status != Failed || !strings.Contains(seen[2].Err.Error(), "certificate") {
+	if seen[2].Status != Failed || bmc.FindChangedKey(seen[2].Err) == nil {
 		t.Errorf("untrusted: %s %v", seen[2].Status, seen[2].Err)
 	}
 	if !slices.Equal(told, []string{"1/3", "2/3", "3/3"}) {
@@ -227,7 +228,7 @@ func TestACancelledScanEnds(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	s := scanner()
-	s.Dial = func(ctx context.Context, _ inventory.Node) (BMC, error) {
+	s.Dial = func(ctx context.Context, _ inventory.Node, _ bool) (BMC, error) {
 		cancel()
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -258,7 +259,7 @@ func TestTheScanIsParallelAndBounded(t *testing.T) {
 	// No BMC answers before eight are asked, however slowly the host starts the requests.
 	few, enough := context.WithTimeout(t.Context(), time.Minute)
 	defer enough()
-	s := Scanner{Dial: func(context.Context, inventory.Node) (BMC, error) {
+	s := Scanner{Dial: func(context.Context, inventory.Node, bool) (BMC, error) {
 		return slowBMC{enter: func() {
 			mu.Lock()
 			inFlight++
@@ -319,7 +320,7 @@ func TestEachSystemBehindOneBMCBecomesANode(t *testing.T) {
 			}
 			options := Options{Inventory: dir, Cluster: "prod", NameFormat: "node-%02d"}
 			var pool bmc.Pool
-			shared := Scanner{Dial: func(ctx context.Context, n inventory.Node) (BMC, error) {
+			shared := Scanner{Dial: func(ctx context.Context, n inventory.Node, serversOnly bool) (BMC, error) {
 				return pool.Dial(ctx, bmc.Config{
 					Address: n.BMC.Address, Username: n.BMC.Username, Password: password, Insecure: n.BMC.Insecure, System: n.BMC.System, Expected: n.Facts(),
 				})

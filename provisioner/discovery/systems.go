@@ -45,7 +45,10 @@ func unseen(seen []Sighting) []Job {
 				continue
 			}
 			known[s.Endpoint] = append(known[s.Endpoint], system)
-			job := Job{Target: s.Target, BMC: s.BMC}
+			job := Job{Target: s.Target, BMC: s.BMC, Key: s.Key, Pin: s.Pin}
+			if s.Node != nil && s.BMC.Fingerprint != "" { // a new file does not inherit the pin of another node
+				job.Key, job.Pin, job.BMC.Fingerprint = s.node().BMC.Fingerprint, true, ""
+			}
 			job.BMC.System = system
 			jobs = append(jobs, job)
 		}

@@ -33,6 +33,8 @@ type Target struct {
 	Address string
 	// Endpoint is the normalised host:port.
 	Endpoint string
+	// InRange means that only a prefix or a range has the address, so that any device may answer there.
+	InRange bool
 }
 
 // split returns the values for bmc.address and bmc.system. system is "" unless the target names one.
@@ -58,7 +60,7 @@ func ParseTargets(spec string, port uint16, isFile func(string) bool, readFile f
 		}
 		items = lines(string(content))
 	}
-	t := targets{port: port, seen: map[string]bool{}}
+	t := targets{port: port, seen: map[string]int{}}
 	if t.port == 0 {
 		t.port = 443
 	}
@@ -90,7 +92,7 @@ func lines(content string) []string {
 type targets struct {
 	port uint16
 	list []Target
-	seen map[string]bool
+	seen map[string]int // indexes of list
 }
 
 func (t *targets) add(item string) error {
@@ -101,6 +103,10 @@ func (t *targets) add(item string) error {
 	if first, last, isRange := cutRange(rest); isRange {
 		return t.addRange(first, last, ipmi)
 	}
+	return t.addAddress(item, false)
+}
+
+func (t *targets) addAddress(item string, inRange bool) error {
 	a, err := parse(item)
 	if err != nil {
 		return err
@@ -116,7 +122,7 @@ func (t *targets) add(item string) error {
 	default:
 		address = endpoint
 	}
-	return t.append(Target{address, endpoint})
+	return t.append(Target{Address: address, Endpoint: endpoint, InRange: inRange})
 }
 
 // addPrefix adds every address of the prefix. The first and the last one may be BMCs too, because
@@ -132,7 +138,7 @@ func (t *targets) addPrefix(item string, ipmi bool) error {
 		return fmt.Errorf("%s has %s addresses, at most %d are scanned at once: use a smaller network", prefix, new(big.Int).Lsh(big.NewInt(1), uint(size)), maxTargets)
 	}
 	for a := prefix.Addr(); prefix.Contains(a); a = a.Next() {
-		if err := t.add(itemOf(a, ipmi)); err != nil {
+		if err := t.addAddress(itemOf(a, ipmi), true); err != nil {
 			return err
 		}
 	}
@@ -152,7 +158,7 @@ func (t *targets) addRange(first, last netip.Addr, ipmi bool) error {
 		return fmt.Errorf("%s-%s is not a range: use a form like 10.0.0.2-10.0.0.6, with the lower address first", first, last)
 	}
 	for a := first; a.IsValid() && !last.Less(a); a = a.Next() {
-		if err := t.add(itemOf(a, ipmi)); err != nil {
+		if err := t.addAddress(itemOf(a, ipmi), true); err != nil {
 			return err
 		}
 	}
@@ -173,13 +179,14 @@ func itemOf(a netip.Addr, ipmi bool) string {
 func (t *targets) append(target Target) error {
 	_, system := target.split()
 	key := target.Endpoint + "/" + system
-	if t.seen[key] {
+	if i, isListed := t.seen[key]; isListed {
+		t.list[i].InRange = t.list[i].InRange && target.InRange
 		return nil
 	}
 	if len(t.list) == maxTargets {
 		return fmt.Errorf("more than %d BMCs are specified: scan them in batches", maxTargets)
 	}
-	t.seen[key] = true
+	t.seen[key] = len(t.list)
 	t.list = append(t.list, target)
 	return nil
 }

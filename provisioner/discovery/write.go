@@ -36,10 +36,10 @@ func (d *decider) changes() ([]Change, error) {
 	var changes []Change
 	for i := range d.proposals {
 		p := &d.proposals[i]
-		switch p.Action {
-		case Add:
+		switch {
+		case p.Action == Add:
 			changes = append(changes, Change{File: p.File, After: NewFile(p.found(), p.Fields, d.options.Install)})
-		case Patch:
+		case p.Action == Patch, p.pinsOnly:
 			before, err := os.ReadFile(filepath.Join(d.options.Inventory, filepath.FromSlash(p.File)))
 			if err != nil {
 				return nil, fmt.Errorf("read the file of %s: %w", p.Node.ID(), err)
@@ -54,7 +54,6 @@ func (d *decider) changes() ([]Change, error) {
 				continue
 			}
 			changes = append(changes, Change{File: p.File, Before: before, After: after})
-		case Unchanged, Conflict:
 		}
 	}
 	return changes, nil

@@ -98,7 +98,7 @@ func TestEveryBMCIsReachedAndItsCertificateJudged(t *testing.T) {
 		"insecure":                   {bmc.Config{Address: server.URL, Insecure: true}, ""},
 		"pinned":                     {bmc.Config{Address: server.URL, Fingerprint: hex.EncodeToString(pin[:])}, ""},
 		"plain HTTP, as asked":       {bmc.Config{Address: bare.URL}, ""},
-		"pinned to another":          {bmc.Config{Address: server.URL, Fingerprint: strings.Repeat("0", 64)}, "expected sha256/AAAA"},
+		"pinned to another":          {bmc.Config{Address: server.URL, Fingerprint: strings.Repeat("0", 64)}, "changed from sha256/AAAA"},
 		"nobody vouches for it":      {bmc.Config{Address: server.URL}, "not trusted"},
 		"no file of the authority":   {bmc.Config{Address: server.URL, CAFile: caFile + "x"}, "no such file"},
 		"no TLS there":               {bmc.Config{Address: strings.Replace(bare.URL, "http:", "https:", 1), Insecure: true}, "HTTP response to HTTPS"},

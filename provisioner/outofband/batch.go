@@ -203,7 +203,9 @@ func (b *Batch) logIn(ctx context.Context, m *Machine) error {
 	if err != nil {
 		return err
 	}
-	config := host.BMC(m.BMC)
+	node := m.Node
+	node.BMC = m.BMC
+	config := host.BMC(node)
 	config.Password, config.Expected, config.Log, config.Trace = password, m.Node.Facts(), b.opts.Log, b.opts.Trace
 	client, err := b.opts.BMCs.Dial(ctx, config)
 	if err == nil {

@@ -11,4 +11,3 @@ install: false
 bmc:
   username: provisioner
   passwordEnv: BMC_PASSWORD
-  insecure: true                    # skips certificate verification; prefer caFile

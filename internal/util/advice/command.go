@@ -79,6 +79,11 @@ func (v Verb) Of(cluster string, nodes ...string) Command {
 	return Command{Verb: v, Cluster: cluster, Nodes: nodes}
 }
 
+// PinKeys returns the command that saves the keys which the BMCs of some nodes present now.
+func PinKeys(cluster string, nodes ...string) Command {
+	return Discover.Of(cluster, nodes...).With("--pin", "--write")
+}
+
 // With returns the command with more flags.
 func (c Command) With(flags ...string) Command {
 	c.Flags = slices.Concat(c.Flags, flags)
