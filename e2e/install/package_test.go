@@ -61,6 +61,7 @@ func TestThePackageInstallsUpdatesAndGoes(t *testing.T) {
 		"update": "0", "kept": "yes", "sameuser": "yes",
 		"remove": "0", "gone": "yes", "confkept": "yes", "statekept": "yes",
 		"purge": "0", "stategone": "yes", "confgone": "yes", "secretkept": "yes", "userkept": "yes", "left": "0",
+		"snapshotkept": "yes", "keykept": "yes",
 	})
 	if t.Failed() {
 		t.Log(text)

@@ -43,9 +43,14 @@ echo "remove=$?"
 is gone test ! -e /usr/bin/provision
 is confkept test -e /etc/provision/provision.yaml
 is statekept test -e /var/lib/provision/state.db
+mkdir -p /var/lib/provision/backups/prod /var/lib/provision/.config/sops/age
+echo snapshot >/var/lib/provision/backups/prod/etcd.snapshot.age
+echo key >/var/lib/provision/.config/sops/age/keys.txt
 dpkg --purge provision >/dev/null
 echo "purge=$?"
-is stategone test ! -e /var/lib/provision
+is stategone test ! -e /var/lib/provision/state.db
+is snapshotkept rm /var/lib/provision/backups/prod/etcd.snapshot.age
+is keykept rm /var/lib/provision/.config/sops/age/keys.txt
 is confgone test ! -e /etc/provision/provision.yaml
 is secretkept test -e /etc/provision/secrets.env
 is userkept getent passwd provision
