@@ -141,6 +141,6 @@ func TestI24AnInterruptedConfigChangeDoesNotHideThatEtcdHasLostItsData(t *testin
 	s.undergo("node-01", fleet.PowerReturn)
 
 	s.awaitMachine("the diagnosis advises a restore", func() bool {
-		return strings.Contains(s.provision("cluster", "health").out, "next: restore etcd")
+		return strings.Contains(s.provision("cluster", "health").out, "next: provision cluster restore")
 	})
 }

@@ -126,7 +126,7 @@ func TestI24TheDiagnosisOfRealTalosAdvisesARestoreBeforeAnInterruptedRollout(t *
 			t.Fatal(err)
 		}
 
-		enter(l, "until provision cluster health prod | grep 'next: restore etcd'; do sleep 2; done")
+		enter(l, "until provision cluster health prod | grep 'provision cluster restore prod --identity FILE'; do sleep 2; done")
 		enter(l, restoreProd)
 		enter(l, "provision resume --cluster prod && until provision cluster health prod; do sleep 2; done")
 	})

@@ -40,6 +40,7 @@ func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Conditio
 	stored := condition.Stored{
 		Records: records, Backlogs: backlogs, CleanupErrors: d.comparisons.listCleanupErrors(), Withdrawn: withdrawn,
 		Recoveries: d.comparisons.listRecoveries(), IsOfCommand: d.own, Unprobed: d.own && !l.hasSweptOnce(),
+		NeedsBackupKey: len(d.host.BackupConfig().Recipients) > 0,
 	}
 	all, err := condition.Read(ctx, d, stored, names, time.Now())
 	for i := range all {

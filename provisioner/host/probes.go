@@ -24,5 +24,7 @@ func (h *Host) ProbeSources(g source.Generation) probe.Sources {
 		},
 		BMC:    func(ctx context.Context, n inventory.Node) (probe.BMC, error) { return h.Client(ctx, n) },
 		Leases: h.leases(),
+
+		NeedsBackupKey: len(h.BackupConfig().Recipients) > 0,
 	}
 }

@@ -34,6 +34,8 @@ type Facts struct {
 	Failures []store.Node
 	Holds    []store.Hold
 	Backup   web.BackupStatus
+	// NeedsBackupKey means that backup.recipients is set.
+	NeedsBackupKey bool
 	// Rotation is nil unless a rollout has begun a rotation of secrets that is not finished.
 	Rotation *record.Rotation
 	// Record has only those of its open jobs that no process works on.

@@ -22,7 +22,7 @@ func title(u web.UpgradeInfo) string {
 	return strings.TrimSpace(text)
 }
 
-const identityHint = "add --identity FILE, unless the key of sops decrypts the snapshot"
+const identityHint = "add --identity FILE if the snapshot is encrypted to a key of your own"
 
 func unfinishedRestore(f Facts) (found []web.Blocker) {
 	for _, r := range f.Restores.Unfinished {

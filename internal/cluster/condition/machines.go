@@ -21,6 +21,7 @@ import (
 
 func (f Facts) describeMachines() diagnosis.Facts {
 	facts := diagnosis.Facts{Cluster: f.Cluster, Quorum: f.Health.Quorum, Waiting: f.nameWaitingJob()}
+	facts.NeedsBackupKey = f.NeedsBackupKey
 	facts.HadEtcd = !f.Record.EtcdSince.IsZero()
 	facts.Restoring = slices.ContainsFunc(f.Restores.Unfinished, func(r web.UnfinishedRestore) bool { return r.Cluster == f.Cluster })
 	jobs := f.findJobsOfNodes()

@@ -42,6 +42,8 @@ type Stored struct {
 	Withdrawn   []string
 	IsOfCommand bool
 	Unprobed    bool
+	// NeedsBackupKey is the same for all clusters.
+	NeedsBackupKey bool
 }
 
 // Read returns the conditions of some clusters. Without any names, it returns those that have a rollout, a suspension, a restore, a rotation
@@ -80,6 +82,7 @@ func Read(ctx context.Context, src Source, stored Stored, clusters []string, now
 		f.Recovered = stored.Recoveries[name]
 		f.IsOfCommand = stored.IsOfCommand
 		f.Unprobed = stored.Unprobed
+		f.NeedsBackupKey = stored.NeedsBackupKey
 		if f.needsNodes() {
 			nodes, errNodes := readNodes()
 			f.Nodes = slices.DeleteFunc(slices.Clone(nodes), func(n web.NodeStatus) bool { return n.Cluster != name })

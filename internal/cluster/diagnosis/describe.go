@@ -212,7 +212,7 @@ func (e examination) describeNoQuorum(nodes []Node) Diagnosis {
 			Summary:  "etcd has not started on any control plane",
 			Evidence: []string{"The state knows no etcd of this cluster. An installation bootstraps one if no control plane has data."},
 			Next:     advice.Install.Of(e.Cluster).Run(),
-			Instead:  []advice.Step{adviseRestore().If("if the cluster has run before")},
+			Instead:  []advice.Step{e.restoreEtcd().If("if the cluster has run before")},
 		}
 	}
 
@@ -220,13 +220,13 @@ func (e examination) describeNoQuorum(nodes []Node) Diagnosis {
 		return Diagnosis{
 			Summary:  "etcd has lost its data",
 			Evidence: []string{say(empty, "has no data of etcd", "have no data of etcd") + ", so no quorum can return."},
-			Next:     adviseRestore(),
+			Next:     e.restoreEtcd(),
 		}
 	}
 
 	logs := advice.ByHand("check `talosctl logs etcd` on the control planes, and the network between them").If("if it stays so")
 	repair := advice.ConfigApply.Of(e.Cluster).Run().After("revert it in the inventory").If("if a change of their network came before")
-	restore := adviseRestore().If("if most of them have lost their data")
+	restore := e.restoreEtcd().If("if most of them have lost their data")
 
 	evidence := []string{"No control plane reports a leader. After a cold start, the election takes some minutes."}
 	if workers := slices.DeleteFunc(slices.Clone(nodes), Node.Responds); len(workers) > 0 {

@@ -286,7 +286,7 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 		},
 		"two control planes are off": {
 			[]node{unhealthy, off, off, healthy},
-			answer{diagnosis.PoweredOff, "provision bmc power on --cluster prod --node 'n[2-3]'", nil},
+			answer{diagnosis.PoweredOff, "provision bmc power on --cluster prod --node 'n[2-3]'", []advice.Verb{advice.Restore}},
 		},
 		"a control plane is held for a repair": {
 			[]node{healthy, heldAndDown, healthy, healthy},
@@ -310,11 +310,11 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 		},
 		"all control planes have lost their disks": {
 			[]node{maintenance, maintenance, maintenance, healthy},
-			answer{diagnosis.NoQuorum, "provision cluster health prod --timeout 10m", []advice.Verb{advice.ConfigApply}},
+			answer{diagnosis.NoQuorum, "provision cluster health prod --timeout 10m", []advice.Verb{advice.ConfigApply, advice.Restore}},
 		},
 		"a silent worker does not hide a lost quorum": {
 			[]node{unhealthy, unhealthy, unhealthy, {Reach: diagnosis.Silent}},
-			answer{diagnosis.NoQuorum, "provision cluster health prod --timeout 10m", []advice.Verb{advice.ConfigApply}},
+			answer{diagnosis.NoQuorum, "provision cluster health prod --timeout 10m", []advice.Verb{advice.ConfigApply, advice.Restore}},
 		},
 		"a Ready worker whose port is closed is awaited": {
 			[]node{healthy, healthy, healthy, withoutAPID},
@@ -408,5 +408,26 @@ func TestAnEtcdThatHasNeverStartedIsBootstrappedAndNeverRestored(t *testing.T) {
 
 	if instead := diagnosis.Diagnose(describeCluster(unborn, unborn, unborn))[0].Instead; len(instead) > 0 {
 		t.Errorf("a new cluster that is off is offered %v", instead)
+	}
+}
+
+func TestI24TheAdvisedRestoreHasTheFlagsThatItNeeds(t *testing.T) {
+	t.Parallel()
+
+	for want, c := range map[string]struct {
+		third    node
+		needsKey bool
+	}{
+		"provision cluster restore prod":                 {off, false},
+		"provision cluster restore prod --lost n3":       {silent, false},
+		"provision cluster restore prod --identity FILE": {off, true},
+	} {
+		f := describeCluster(unhealthy, off, c.third)
+		f.NeedsBackupKey = c.needsKey
+
+		instead := diagnosis.Diagnose(f)[0].Instead
+		if !slices.ContainsFunc(instead, func(s advice.Step) bool { return s.String() == want }) {
+			t.Errorf("want %s among %v", want, instead)
+		}
 	}
 }

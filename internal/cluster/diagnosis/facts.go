@@ -17,6 +17,8 @@ type Facts struct {
 	Quorum  Quorum
 	// HadEtcd means that the state has seen an etcd of the cluster.
 	HadEtcd bool
+	// NeedsBackupKey means that its snapshots are encrypted to backup.recipients.
+	NeedsBackupKey bool
 	// Restoring means that an etcd restore is unfinished, which decides about the control planes.
 	Restoring bool
 	// Waiting names the open job that cannot go on without the nodes that it Needs, such as "the upgrade to Talos v1.14.1".

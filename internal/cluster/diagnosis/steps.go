@@ -2,9 +2,9 @@ package diagnosis
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // ReleaseNodes returns the step that ends some holds.
@@ -34,8 +34,23 @@ func AwaitHealth(cluster string) advice.Step {
 
 func (e examination) awaitHealth() advice.Step { return AwaitHealth(e.Cluster) }
 
-func adviseRestore() advice.Step {
-	return advice.ByHand("restore etcd: " + wording.ManualURL("backups.md#restore-etcd"))
+// restoreEtcd names the silent control planes that may be on as lost, because the restore refuses to leave them out otherwise.
+func (e examination) restoreEtcd() advice.Step {
+	lost := slices.DeleteFunc(slices.Clone(e.Nodes), func(n Node) bool { return !n.isMissingMember() || n.Power == Off })
+	command := advice.Restore.Of(e.Cluster).WithValue("--lost", strings.Join(listNames(lost), ","))
+
+	var caveat string
+	if len(lost) > 0 {
+		caveat = "only if " + fold(lost) + " will never come back with the old data"
+	}
+
+	if e.NeedsBackupKey {
+		work := advice.JoinHints(caveat, "replace FILE with the private key of one of backup.recipients")
+
+		return command.With("--identity", "FILE").Run().After(work)
+	}
+
+	return command.Run().Noting(caveat)
 }
 
 func (e examination) checkAgain(work string) advice.Step {
@@ -116,7 +131,7 @@ func (e examination) offerDeadRemoval(nodes []Node) []advice.Step {
 	}
 
 	if e.Quorum == QuorumLost && !e.awaitsBootstrap() {
-		return offer(nodes, Node.isMissingMember, "is lost for good, and with it the quorum", func(Node) advice.Step { return adviseRestore() })
+		return offer(nodes, Node.isMissingMember, "is lost for good, and with it the quorum", func(Node) advice.Step { return e.restoreEtcd() })
 	}
 
 	return offer(nodes, e.acceptsDeadRemoval, "will not come back", func(n Node) advice.Step {

@@ -95,6 +95,7 @@ func (p *Prober) writeDiagnoses(c *cluster) {
 	}
 
 	facts := diagnosis.Facts{Cluster: c.name, Quorum: c.findQuorum(), Restoring: p.isRestoreInterrupted(c)}
+	facts.NeedsBackupKey = p.from.NeedsBackupKey
 	facts.HadEtcd = facts.Quorum != diagnosis.QuorumLost || p.hasHadEtcd(c)
 	byName := make(map[string]*node, len(c.nodes))
 

@@ -61,6 +61,8 @@ type Sources struct {
 	BMC func(context.Context, inventory.Node) (BMC, error)
 	// Leases returns the addresses that our DHCP gave to each MAC, the latest first. It may be nil.
 	Leases func() map[string][]netip.Addr
+	// NeedsBackupKey means that backup.recipients is set.
+	NeedsBackupKey bool
 }
 
 // Work says whether a job is changing a node.
