@@ -80,7 +80,6 @@ func reencrypted(t *testing.T, k clitest.BackupKey, stored string, change func([
 func TestSnapshotsAreTakenListedAndVerifiedWithAndWithoutADaemon(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}, {Name: "lab", ControlPlanes: 1}}})
-	s.backup("take", "prod").says(t, exitUsage, "backup.recipients")
 	key := enableBackups(t, s.Fleet, "interval: 0s, keep: 2")
 	foreign := textOf(t, backupData[web.TakenSnapshot](s, "take", "lab").Location)
 

@@ -146,7 +146,7 @@ func TestTheDaemonSaysHowItsSettingsFollowTheRepository(t *testing.T) {
 	}
 	d.stop()
 	c, err := settings.Load(f.ConfigFile(), settings.Overrides{})
-	if left := startDaemon(t, f).inventory().Settings; left != nil || err != nil || !c.Backup.Enabled() || !c.Serve.AutoUpgrade {
+	if left := startDaemon(t, f).inventory().Settings; left != nil || err != nil || !c.Backup.IsConfigured() || !c.Serve.AutoUpgrade {
 		t.Errorf("after its restart, the daemon reports %+v, and has %+v: %v", left, c.Serve, err)
 	}
 }

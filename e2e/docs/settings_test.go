@@ -56,6 +56,7 @@ var settings = map[string]setting{
 	"docs/reference/node-lifecycle.md#reinstall-a-node":                 {fleet: withAPI(running)},
 	"docs/reference/boot.md#secure-boot":                                {fleet: fresh},
 	"docs/reference/installation.md":                                    {fleet: withFiles},
+	"docs/reference/backups.md#the-derived-key":                         {fleet: running, before: "provision cluster backup take k8s-prod"},
 	"docs/backups.md":                                                   {fleet: running},
 	"docs/reference/rollout-rules.md":                                   {fleet: outdated},
 	"docs/install.md":                                                   {fleet: fresh, before: install},

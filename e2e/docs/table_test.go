@@ -158,9 +158,11 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	{match: re(`provision cluster bootstrap k8s-prod( --dry-run| --step cni)?`), way: elsewhere, by: "TestBootstrapStepsTakeAClusterWithoutACNIToReady"},
 
 	// Backups of etcd.
-	{match: re(`age-keygen -o backup-key\.txt`), way: executed, after: `echo "backup: {recipients: [$(age-keygen -y backup-key.txt)]}" >>provision.yaml`},
+	{match: re(`age-keygen -o ~/backup-key\.txt`), way: executed, after: `echo "backup: {recipients: [$(age-keygen -y ~/backup-key.txt)]}" >>provision.yaml`},
+	{match: re(`snapshot=\$\(provision cluster backup list .*`), way: executed},
+	{match: re(`provision cluster backup key k8s-prod \| age .*`), way: executed, after: `test -s ~/etcd.snapshot`},
 	{page: "docs/backups.md", match: re(`provision cluster backup (take|list|verify) k8s-prod.*`), way: executed, says: `etcd-\S+\.snapshot\.age`},
-	{match: re(`provision cluster restore k8s-prod --identity backup-key\.txt( --dry-run)?`), way: elsewhere, by: "TestOneCommandRestoresAClusterWithoutQuorumAndKeepsItsOldData"},
+	{match: re(`provision cluster restore k8s-prod( --dry-run)?`), way: elsewhere, by: "TestI31WithoutAnySettingALostEtcdIsRestoredByThePrintedStep"},
 
 	// Boot files.
 	{match: re(`provision assets (list|pull|verify|prune)( --cluster k8s-prod| --dry-run| --unused-for \w+| --all)*( --urls > urls\.txt)?`), way: executed},

@@ -20,7 +20,7 @@ func (e Etcd) admitMember(ctx context.Context, n inventory.Node, status talos.Me
 		listed, _ := e.Cluster.Talos(n).EtcdAlarms(ctx, n.IP) // the status stands in for it
 		alarms = append(alarms, listed...)
 	}
-	source := Source{RaftIndex: status.RaftIndex}
+	source := Source{RaftIndex: status.RaftIndex, size: status.DBSize}
 	for _, alarm := range alarms {
 		switch {
 		case alarm.Type == talos.AlarmCorrupt && (alarm.MemberID == status.MemberID || status.MemberID == 0):

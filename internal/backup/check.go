@@ -19,7 +19,7 @@ const (
 )
 
 // Check returns why Save would fail for a snapshot as large as the newest one. It stores and removes nothing.
-func (r *Repository) Check(ctx context.Context) error { return r.checkFor(ctx, 0) }
+func (r *Repository) Check(ctx context.Context) error { return cmp.Or(r.keyErr, r.checkFor(ctx, 0)) }
 
 // CheckStorage is Repository.Check for a snapshot as large as etcd's database is now, if a control plane tells that in time.
 func (e Etcd) CheckStorage(ctx context.Context) error {
@@ -27,7 +27,7 @@ func (e Etcd) CheckStorage(ctx context.Context) error {
 	defer cancel()
 	for _, n := range e.Cluster.LikelyControlPlanes() {
 		if status, err := e.Cluster.Talos(n).EtcdStatus(asking, n.IP); err == nil {
-			return e.Repository.checkFor(ctx, status.DBSize)
+			return cmp.Or(e.Repository.keyErr, e.Repository.checkFor(ctx, status.DBSize))
 		}
 	}
 	return e.Repository.Check(ctx)
@@ -41,7 +41,7 @@ func (r *Repository) checkFor(ctx context.Context, size int64) error {
 	if err != nil {
 		return err
 	}
-	found, err := r.scan(ctx, owner, r.root, r.encrypts())
+	found, err := r.scan(ctx, owner, r.root, r.encrypts)
 	if err != nil {
 		return err
 	}
@@ -52,6 +52,9 @@ func (r *Repository) checkFor(ctx context.Context, size int64) error {
 	if len(own) > 0 {
 		kept, surplus := r.retain(own, slices.MinFunc(own, byProgress).Generation)
 		_, spared := r.spare(kept)
+		if r.implicit {
+			spared = r.listExpendable(kept)
+		}
 		for _, s := range slices.Concat(surplus, spared) {
 			freed += s.Size
 		}
@@ -78,7 +81,7 @@ func checkWithoutState(ctx context.Context, c Config, plain Plain, cluster strin
 	if r == nil {
 		return "", err
 	}
-	return r.Location(), r.Check(ctx)
+	return r.Location(), r.checkFor(ctx, 0)
 }
 
 // Remedy returns what to do about a failed backup of a cluster, and the command that follows it. err is nil for one that is only overdue.
@@ -92,6 +95,8 @@ func Remedy(cluster string, err error) (remedy, command string) {
 		return "take a snapshot", take
 	case errors.Is(err, restore.ErrUnfinished):
 		return "finish the restore", advice.Restore.Of(cluster).String()
+	case errors.Is(err, ErrNoKey):
+		return "set backup.recipients and restart the daemon, then take a snapshot", take
 	case errors.Is(err, ErrStorage):
 		return "fix the backup storage, then take a snapshot", take
 	}

@@ -33,6 +33,7 @@ func (e Etcd) Take(ctx context.Context) (Saved, error) {
 		return Saved{}, fmt.Errorf("%w, or none of its nodes responds", ErrNoCluster)
 	}
 	var responding []inventory.Node
+	var hasQuorum bool
 	saved, err := e.saveSnapshot(ctx, func(n inventory.Node) (Source, error) {
 		if _, err := c.Access(n); err != nil {
 			return Source{}, err
@@ -47,6 +48,7 @@ func (e Etcd) Take(ctx context.Context) (Saved, error) {
 		if status.Leader == 0 || status.Learner {
 			return Source{}, errors.New("its etcd member is not part of a quorum")
 		}
+		hasQuorum = true
 		return e.admitMember(ctx, n, status)
 	})
 	if err != nil {
@@ -54,8 +56,17 @@ func (e Etcd) Take(ctx context.Context) (Saved, error) {
 			err = errors.Join(err, survivorError{survivor})
 		}
 	}
+	if err != nil && !hasQuorum && e.Repository.implicit {
+		err = noEtcdError{err}
+	}
 	return saved, err
 }
+
+// noEtcdError is no failure of implicit backups before their first snapshot. The cluster may never have had an etcd, and
+// otherwise its health says that it is down.
+type noEtcdError struct{ error }
+
+func (e noEtcdError) Unwrap() []error { return []error{e.error, ErrNoCluster} }
 
 // TakeBeforeRollout accepts a member without a quorum, because the rollout may be the repair. The rollout has identified the
 // members already.

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/dustin/go-humanize"
 	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
 )
@@ -42,7 +41,7 @@ func (f folder) put(_ context.Context, name string, write func(io.Writer) error)
 		return err
 	}
 	defer func() { _ = pending.Cleanup() }()
-	if err := write(pending); err != nil {
+	if err := write(&reserveKeeper{to: pending, measure: func() int64 { return measureRoom(string(f)) }}); err != nil {
 		return err
 	}
 	if err := pending.CloseAtomicallyReplace(); err != nil {
@@ -81,18 +80,7 @@ func (f folder) check(_ context.Context, size, freed int64) error {
 	if err != nil {
 		return err
 	}
-	var disk unix.Statfs_t
-	if unix.Statfs(dir, &disk) != nil || disk.Blocks == 0 { // some network file systems report no size
-		return nil //nolint:nilerr // only a write can tell
-	}
-	blocks := disk.Bavail
-	if os.Geteuid() == 0 {
-		blocks = disk.Bfree
-	}
-	if free := blocks*uint64(disk.Bsize) + uint64(freed); free < uint64(size) { //nolint:gosec // sizes are not negative
-		return fmt.Errorf("%w (%s free, %s needed)", syscall.ENOSPC, humanize.IBytes(free), humanize.IBytes(uint64(size))) //nolint:gosec // as above
-	}
-	return nil
+	return checkRoom(measureRoom(dir), size-freed)
 }
 
 func (f folder) entries() ([]os.DirEntry, error) {

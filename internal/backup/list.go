@@ -34,7 +34,7 @@ func (r *Repository) newestTime(ctx context.Context, counts func(Snapshot) bool)
 	if err != nil {
 		return time.Time{}, err
 	}
-	found, err := r.scan(ctx, owner, r.root, r.encrypts())
+	found, err := r.scan(ctx, owner, r.root, r.encrypts)
 	for _, s := range found.only(Own) {
 		if !s.fromFuture() && counts(s) {
 			return s.Taken, nil
@@ -124,7 +124,7 @@ func (r *Repository) search(ctx context.Context) (all listing, _ error) {
 		if in == nil {
 			continue
 		}
-		encrypted := i == 0 && r.encrypts()
+		encrypted := i == 0 && r.encrypts
 		found, err := r.scan(ctx, owner, in, encrypted)
 		if err != nil {
 			return listing{}, err
@@ -137,11 +137,11 @@ func (r *Repository) search(ctx context.Context) (all listing, _ error) {
 
 // scan lists the folders of the cluster's names. Only that of the current name must be readable.
 func (r *Repository) scan(ctx context.Context, owner Owner, in root, encrypted bool) (found listing, err error) {
-	if found.snapshots, err = list(ctx, owner, in.storageOf(r.name), encrypted); err != nil {
+	if found.snapshots, err = r.list(ctx, owner, in.storageOf(r.name), encrypted); err != nil {
 		return listing{}, err
 	}
 	for _, name := range owner.FormerNames {
-		former, err := list(ctx, owner, in.storageOf(name), encrypted)
+		former, err := r.list(ctx, owner, in.storageOf(name), encrypted)
 		found.snapshots, found.unreadable = append(found.snapshots, former...), errors.Join(found.unreadable, err)
 	}
 	return found, nil
@@ -156,14 +156,14 @@ func (r *Repository) scanOtherNames(ctx context.Context, owner Owner, in root, e
 	slices.Sort(names)
 	for _, name := range names {
 		if name != r.name && !slices.Contains(owner.FormerNames, name) && ctx.Err() == nil {
-			all, _ := list(ctx, owner, in.storageOf(name), encrypted)
+			all, _ := r.list(ctx, owner, in.storageOf(name), encrypted)
 			own = append(own, listing{snapshots: all}.only(Own)...)
 		}
 	}
 	return own
 }
 
-func list(ctx context.Context, owner Owner, from storage, encrypted bool) ([]Snapshot, error) {
+func (r *Repository) list(ctx context.Context, owner Owner, from storage, encrypted bool) ([]Snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	sizes, err := from.list(ctx)
@@ -174,7 +174,7 @@ func list(ctx context.Context, owner Owner, from storage, encrypted bool) ([]Sna
 	for name, size := range sizes {
 		if s, ours := parseName(name); ours && s.Encrypted == encrypted {
 			s.Location, s.Size, s.Ownership, s.storage = from.location(name), size, owner.classify(s), from
-			s.OtherMachines = !owner.hasMachineOf(s)
+			s.OtherMachines, s.Implicit = !owner.hasMachineOf(s), r.implicit && encrypted
 			all = append(all, s)
 		}
 	}

@@ -175,7 +175,7 @@ func TestI22SnapshotsBelongToTheID(t *testing.T) {
 func TestI22PlainSnapshotsBelongToTheIDToo(t *testing.T) {
 	t.Parallel()
 	plain := Plain{Folder: t.TempDir(), Keep: 1}
-	r := keyed{must(New(DefaultConfig(), plain, "prod", nil)), t, ""}
+	r := keyed{must(New(Config{}, plain, "prod", nil)), t, ""}
 	r.as("prod", Owner{}).save(1, "without an ID")
 	r.as("prod", Owner{ID: blue}).save(1, "blue")
 	prod := r.as("prod", Owner{ID: green, Others: []string{blue}})

@@ -20,7 +20,7 @@ const readTimeout = 20 * time.Minute
 
 // Reader reads a cluster's backups, and snapshots in files of the controller.
 type Reader struct {
-	// Backups is nil if none are configured.
+	// Backups is nil if the cluster has none.
 	Backups *Repository
 	Keys    *agekeys.Keyring
 	// SkipHashCheck accepts a database without a checksum.
@@ -29,7 +29,7 @@ type Reader struct {
 
 // Find is Repository.Find that also takes an absolute path. It prefers the backups, because they say when a snapshot was taken.
 func (r Reader) Find(ctx context.Context, name string) (found Snapshot, err error) {
-	err = fmt.Errorf("%w: the settings have neither backup nor upgrade.snapshots", ErrNotFound)
+	err = fmt.Errorf("%w: the cluster has no backups, because %v", ErrNotFound, ErrNoKey) //nolint:errorlint // it is only a detail
 	if r.Backups != nil {
 		found, err = r.Backups.Find(ctx, name)
 	}

@@ -24,7 +24,10 @@ type Remains struct {
 func (r *Repository) Remains(publicKeys []string, keys *agekeys.Keyring) (_ Remains, err error) {
 	own := *r
 	if len(publicKeys) > 0 {
-		own.publicKeys = publicKeys
+		own.publicKeys, own.encrypts, own.keyErr = publicKeys, true, nil
+	}
+	if own.keyErr != nil {
+		return Remains{}, fmt.Errorf("%w: %w", agekeys.ErrNoIdentity, own.keyErr)
 	}
 	if len(own.publicKeys) > 0 {
 		own.recipients, err = keys.Prove(own.publicKeys)

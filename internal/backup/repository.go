@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"filippo.io/age"
+
+	"github.com/talos-provision/provision/internal/cluster/live"
 )
 
 // ErrNotFound means that a repository has no snapshot with a name.
@@ -50,10 +53,16 @@ type Repository struct {
 	root    root
 	storage storage
 	// plain is the folder of upgrade.snapshots if root is another, or nil.
-	plain      root
-	recipients []age.Recipient // none if root is plain
-	publicKeys []string        // the text of recipients
-	keep       int
+	plain root
+	// encrypts is false if root is plain.
+	encrypts   bool
+	recipients []age.Recipient
+	publicKeys []string // the text of recipients
+	// keyErr says why it can only be read: it encrypts, and has no recipients.
+	keyErr error
+	keep   int
+	// implicit is the opposite of Settings.IsConfigured, for one that encrypts.
+	implicit bool
 }
 
 // Plain is the unencrypted folder of upgrade.snapshots. It is written only if backups are not configured.
@@ -62,18 +71,45 @@ type Plain struct {
 	Keep   int
 }
 
-// New returns the repository of a cluster, or nil if neither c nor plain is configured. It contacts nothing, and calls
+// ErrOff means that a cluster has no repository, or none that encrypts.
+var ErrOff = errors.New("backups are off")
+
+// ForCluster is New with the derived key in the place of missing recipients. A cluster without that key has no implicit backups.
+func ForCluster(c Config, plain Plain, cluster *live.Cluster) (*Repository, error) {
+	r, err := New(c, plain, cluster.Name, OwnerOf(cluster))
+	if r == nil || r.keyErr == nil {
+		return r, err
+	}
+
+	keys, err := deriveKeysFor(cluster)
+	switch {
+	case errors.Is(err, ErrNoKey) && r.implicit:
+		return New(Config{}, plain, cluster.Name, OwnerOf(cluster))
+	case err != nil:
+		r.keyErr = err
+		return r, nil
+	}
+
+	return r, r.encryptTo([]string{keys[0].PublicKey})
+}
+
+// ForRollouts is ForCluster for the snapshots before rollouts, which upgrade.snapshots gets unless backups are configured.
+func ForRollouts(c Config, plain Plain, cluster *live.Cluster) (*Repository, error) {
+	if !c.IsConfigured() && (plain.Folder != "" || !c.Enabled()) {
+		c = Config{}
+	}
+
+	return ForCluster(c, plain, cluster)
+}
+
+// New returns the repository of a cluster, or nil if neither c nor plain has a storage. It contacts nothing, and calls
 // identify only when snapshots are listed or stored.
 func New(c Config, plain Plain, cluster string, identify func() (Owner, error)) (*Repository, error) {
 	r := &Repository{name: cluster, identify: identify}
 	switch {
-	case c.Enabled():
-		var err error
-		r.publicKeys = c.Recipients
-		if r.recipients, err = parseRecipients(c.Recipients); err != nil {
-			return nil, err
-		}
-		r.root, r.keep = folder(c.Folder), max(c.Keep, 1)
+	case c.IsConfigured() || c.DefaultFolder != "":
+		r.encrypts, r.keyErr, r.implicit = true, ErrNoKey, !c.IsConfigured()
+		r.root, r.keep = folder(cmp.Or(c.Folder, c.DefaultFolder)), max(c.Keep, 1)
 		if c.S3.configured() {
 			r.root = bucket{c.S3, keyPrefix(c.S3.Prefix)}
 		}
@@ -85,14 +121,35 @@ func New(c Config, plain Plain, cluster string, identify func() (Owner, error)) 
 	default:
 		return nil, nil //nolint:nilnil // not being configured is no error
 	}
+	if len(c.Recipients) > 0 {
+		if err := r.encryptTo(c.Recipients); err != nil {
+			return nil, err
+		}
+	}
 	r.storage = r.root.storageOf(cluster)
 	return r, nil
+}
+
+func (r *Repository) encryptTo(publicKeys []string) error {
+	recipients, err := parseRecipients(publicKeys)
+	if err != nil {
+		return err
+	}
+
+	r.encrypts, r.keyErr = true, nil
+	r.publicKeys, r.recipients = publicKeys, recipients
+
+	return nil
 }
 
 // Location returns the folder or the s3:// URL that gets new snapshots.
 func (r *Repository) Location() string { return r.storage.location("") }
 
-func (r *Repository) encrypts() bool { return len(r.recipients) > 0 }
+// Encrypts is false for the folder of upgrade.snapshots.
+func (r *Repository) Encrypts() bool { return r.encrypts }
+
+// IsImplicit means that nobody has configured it, so that its failure must block nothing.
+func (r *Repository) IsImplicit() bool { return r.implicit }
 
 // Open returns what Find finds, as it is stored.
 func (r *Repository) Open(ctx context.Context, name string) (io.ReadCloser, error) {

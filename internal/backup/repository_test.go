@@ -185,7 +185,7 @@ func TestAClusterThatWasBootstrappedAgainDoesNotDisplaceItsEarlierSnapshots(t *t
 func TestThePlainSnapshotsOfUpgradesStayReadableAndAreNotPrunedByBackups(t *testing.T) {
 	t.Parallel()
 	plain := Plain{Folder: t.TempDir(), Keep: 2}
-	old := keyed{must(New(DefaultConfig(), plain, "prod", ownerOf("prod"))), t, ""}
+	old := keyed{must(New(Config{}, plain, "prod", ownerOf("prod"))), t, ""}
 	old.save(3, "one")
 	old.save(2, "two")
 	if saved := old.save(1, "three"); string(must(os.ReadFile(saved.Location))) != "three" || len(saved.Warnings) > 0 {
@@ -274,7 +274,6 @@ func TestI9AnInvalidSettingIsNamedWithoutItsSecret(t *testing.T) {
 	keys := []string{identity.Recipient().String()}
 	for key, c := range map[string]Config{
 		"backup.recipients[1] ": {Keep: 1, Recipients: []string{keys[0], identity.String()}},
-		"backup has no":         {Keep: 1, Folder: "/srv"},
 		"backup.keep ":          {Recipients: keys},
 		"backup.interval ":      {Keep: 1, Recipients: keys, Interval: -time.Hour},
 		"backup.folder ":        {Keep: 1, Recipients: keys, Folder: "/srv", S3: S3{Bucket: "abc"}},

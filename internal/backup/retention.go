@@ -66,6 +66,43 @@ func (r *Repository) spare(kept []Snapshot) (protected, spared []Snapshot) {
 	return protected, spared
 }
 
+// listExpendable returns the kept snapshots that implicit backups give up for a new one, oldest first: all but the newest good one.
+func (r *Repository) listExpendable(kept []Snapshot) []Snapshot {
+	if !r.implicit || len(kept) == 0 {
+		return nil
+	}
+
+	best := max(slices.IndexFunc(kept, Snapshot.clean), 0)
+
+	expendable := slices.Concat(kept[:best], kept[best+1:])
+	slices.Reverse(expendable)
+
+	return expendable
+}
+
+// findDisplaced returns the expendable snapshots that must go for a database of a size. It returns none if even all of them
+// would not make enough room.
+func (r *Repository) findDisplaced(ctx context.Context, kept []Snapshot, size int64) []Snapshot {
+	expendable := r.listExpendable(kept)
+	size += size / 16 // for the encryption, and for its growth meanwhile
+
+	var freed int64
+
+	for i, s := range expendable {
+		if !isFull(r.storage.check(ctx, size, freed)) {
+			return expendable[:i]
+		}
+
+		freed += s.Size
+	}
+
+	if len(expendable) == 0 || isFull(r.storage.check(ctx, size, freed)) {
+		return nil
+	}
+
+	return expendable
+}
+
 func removeAll(ctx context.Context, snapshots []Snapshot) error {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
@@ -82,8 +119,12 @@ func (r *Repository) explainWrite(err error) error {
 	if !isFull(err) {
 		return explainAccess(err)
 	}
+	if r.implicit { // it has given up all that a lower keep would
+		return fmt.Errorf("%w: free up space, or set backup.folder; earlier generations and unknown snapshots are never pruned: see %s",
+			err, advice.BackupList.Of(r.name).Inline())
+	}
 	remedy := "free up space, or lower upgrade.keepSnapshots"
-	if r.encrypts() {
+	if r.encrypts {
 		remedy = "free up space, or lower backup.keep"
 	}
 	remedy += fmt.Sprintf(" and restart the daemon; earlier generations and unknown snapshots are never pruned: see `%s`",

@@ -55,7 +55,7 @@ func TestWithoutAScheduleSnapshotsBeforeRolloutsAreTheHistory(t *testing.T) {
 	}
 	r.holds("three", "two")
 
-	plain := keyed{must(New(DefaultConfig(), Plain{Folder: t.TempDir(), Keep: 2}, "prod", ownerOf("prod"))), t, ""}
+	plain := keyed{must(New(Config{}, Plain{Folder: t.TempDir(), Keep: 2}, "prod", ownerOf("prod"))), t, ""}
 	plain.save(1, "by hand")
 	plain.schedulesFrom(plain.saveBeforeRollouts("one", "two").Taken)
 	plain.holds("two", "one")

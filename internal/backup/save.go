@@ -32,20 +32,26 @@ type Source struct {
 	RaftIndex uint64
 	// Alarm is talos.AlarmCorrupt, talos.AlarmNoSpace or "".
 	Alarm string
+	// size is that of its database, or 0 if it is unknown.
+	size int64
 	// withoutQuorum means that no other member vouches for its data, so that its snapshot displaces none.
 	withoutQuorum bool
 	// beforeRollout means that it is no part of the scheduled history.
 	beforeRollout bool
 }
 
-// Save stores a snapshot. The newest ones of the cluster's own, as many as are kept, stay until it is complete (I22).
+// Save stores a snapshot. The newest ones of the cluster's own, as many as are kept, stay until it is complete (I22),
+// unless they are implicit and the disk is full.
 // It calls write a second time if it could make room in a full storage.
 func (r *Repository) Save(ctx context.Context, from Source, write func(io.Writer) error) (Saved, error) {
+	if r.keyErr != nil {
+		return Saved{}, storageError{r.keyErr} // another source would not help
+	}
 	owner, err := r.identify()
 	if err != nil {
 		return Saved{}, err
 	}
-	found, err := r.scan(ctx, owner, r.root, r.encrypts())
+	found, err := r.scan(ctx, owner, r.root, r.encrypts)
 	if err != nil {
 		return Saved{}, err
 	}
@@ -64,6 +70,11 @@ func (r *Repository) Save(ctx context.Context, from Source, write func(io.Writer
 	// Both come first, because a full storage may need the space.
 	kept, surplus := r.retain(older, saved.Generation)
 	swept, pruned := r.sweep(ctx), removeAll(ctx, surplus)
+	if displaced := r.findDisplaced(ctx, kept, cmp.Or(from.size, last.Size)); len(displaced) > 0 && saved.clean() && !from.withoutQuorum {
+		pruned = cmp.Or(pruned, removeAll(ctx, displaced))
+		kept = slices.DeleteFunc(kept, func(s Snapshot) bool { return slices.Contains(displaced, s) })
+		saved.Warnings = append(saved.Warnings, fmt.Sprintf("the disk of %s is nearly full, so its oldest snapshots were pruned", r.Location()))
+	}
 	saved.Size, err = r.put(ctx, saved.Name, write)
 	if protected, spared := r.spare(kept); errors.Is(err, ErrStorage) && isFull(err) && len(spared) > 0 {
 		kept, pruned = protected, cmp.Or(pruned, removeAll(ctx, spared))
@@ -89,7 +100,8 @@ func (r *Repository) Save(ctx context.Context, from Source, write func(io.Writer
 // next names the snapshot that follows last. A Raft index only falls when etcd starts anew.
 func (r *Repository) next(owner Owner, last Snapshot, from Source) Snapshot {
 	s := Snapshot{
-		Taken: time.Now().UTC().Truncate(time.Millisecond), Encrypted: r.encrypts(), Ownership: Own, Alarm: from.Alarm,
+		Taken: time.Now().UTC().Truncate(time.Millisecond), Encrypted: r.encrypts, Ownership: Own, Alarm: from.Alarm,
+		Implicit:  r.implicit,
 		clusterID: owner.ID, storage: r.storage,
 	}
 	if s.Encrypted {
@@ -115,7 +127,7 @@ func (r *Repository) sweep(ctx context.Context) error {
 // and is never listed or pruned.
 func (r *Repository) SaveRemains(ctx context.Context, node string, write func(io.Writer) error) (location string, err error) {
 	name := fmt.Sprintf("remains-%s-%s.db", stamp(time.Now()), node)
-	if r.encrypts() {
+	if r.encrypts {
 		name += ".age"
 	}
 	if _, err := r.put(ctx, name, write); err != nil {
@@ -128,7 +140,7 @@ func (r *Repository) SaveRemains(ctx context.Context, node string, write func(io
 func (r *Repository) put(ctx context.Context, name string, write func(io.Writer) error) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, uploadTimeout)
 	defer cancel()
-	if r.encrypts() {
+	if r.encrypts {
 		write = encrypted(r.recipients, write)
 	}
 	var stored meter

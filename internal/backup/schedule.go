@@ -85,6 +85,9 @@ func (s *Schedule) step(ctx context.Context) time.Duration {
 		return 0
 	case err == nil:
 		s.Succeeded(newest)
+	case errors.Is(err, ErrOff):
+		s.Succeeded(time.Time{})
+		return relist
 	case errors.Is(err, ErrNoCluster) && newest.IsZero():
 		s.Succeeded(newest)
 		return min(s.Interval, relist)

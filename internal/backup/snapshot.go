@@ -24,6 +24,8 @@ type Snapshot struct {
 	OtherMachines bool
 	// Alarm is the gravest alarm that etcd had, or "" for a clean snapshot. A restore brings it back.
 	Alarm string
+	// Implicit means that it is one of the backups that nobody has configured.
+	Implicit bool
 
 	// clusterID is "" in a name from before clusters had IDs.
 	clusterID string

@@ -95,7 +95,7 @@ func (e Etcd) TakeWithoutQuorum(ctx context.Context) (Saved, error) {
 	if saved, err = e.Repository.Save(ctx, source, func(w io.Writer) error { return survivor.write(ctx, n.IP, w) }); err != nil {
 		return Saved{}, fmt.Errorf("save the etcd data of %s: %w", n.Name, err)
 	}
-	saved.Warnings = append(saved.Warnings, fmt.Sprintf("%s has no quorum; if the other members are lost for good, restore its data with `%s`, and add --identity with the file of your backup key, unless that is the key of sops",
+	saved.Warnings = append(saved.Warnings, fmt.Sprintf("%s has no quorum; if the other members are lost for good, restore its data with `%s`, and add --identity FILE if backup.recipients is set",
 		n.Name, advice.Restore.Of(n.Cluster).With("--snapshot", saved.Name).String()))
 	return e.recordCluster(saved), nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/internal/backup/agekeys"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/owner"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -23,11 +24,12 @@ func clusterBackupCommand(a *app) *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "backup",
 		Short: "Take, list and verify etcd snapshots",
-		Long: `Snapshots are encrypted with age, and stored in the directory or S3 bucket set under
-backup in provision.yaml. The daemon also takes them on a schedule.
+		Long: `Snapshots are encrypted with age, to a key that is derived from the cluster's etcd CA, and
+stored beside the state. The section backup of provision.yaml names other keys, a directory
+or an S3 bucket. The daemon takes them on a schedule, and a rollout before a control plane.
 See ` + wording.ManualURL("backups.md"),
 		Example: `  provision cluster backup take k8s-prod`,
-	}, backupTakeCommand(a), backupListCommand(a), backupVerifyCommand(a))
+	}, backupTakeCommand(a), backupListCommand(a), backupVerifyCommand(a), backupKeyCommand(a))
 }
 
 func backupTakeCommand(a *app) *cobra.Command {
@@ -39,11 +41,14 @@ func backupTakeCommand(a *app) *cobra.Command {
 removes the cluster's own snapshots beyond backup.keep. One taken under an etcd alarm is
 marked, and never displaces a clean one.
 
-Exit status: 0 stored; 1 failed, and the newest backup.keep snapshots remain; 2 usage,
+Exit status: 0 stored; 1 failed, and the newest good snapshot remains; 2 usage,
 configuration or inventory error; 130 interrupted.`,
 		Example: `  provision cluster backup take k8s-prod`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if c, err := a.loadConfig(); err == nil && c.Client.Server == "" { // under sudo, it would otherwise belong to root
+				owner.Create(localFolder(&c), 0o700)
+			}
 			return a.withBackups(cmd.Context(), "taking an etcd snapshot of", func(ctx context.Context, d client) error {
 				take := d.TakeSnapshot
 				if withoutQuorum {
@@ -120,7 +125,8 @@ and plugins stay with this command, which sends only the key of the one file.
 Exit status: 0 intact, and from this cluster (checked if a control plane responds);
 1 corrupt, wrong key, or from another cluster; 2 usage, configuration or inventory error;
 130 interrupted.`,
-		Example: `  provision cluster backup verify k8s-prod --identity backup-key.txt
+		Example: `  provision cluster backup verify k8s-prod
+  provision cluster backup verify k8s-prod --identity ~/backup-key.txt
   provision cluster backup verify k8s-prod --snapshot ./etcd.snap.zst.age --identity id_ed25519`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -34,8 +34,8 @@ one control plane from the snapshot, and waits for the others to join. Everythin
 stored after the snapshot is lost. On workers, only the kubelet is restarted.
 
 A snapshot may be wrapped in age, zstd, gzip and zip, in any order: up to 8 layers and 16 GiB.
-The old databases are encrypted to backup.recipients, and read back before the wipe. So the
-restore needs the private key of a recipient even if the snapshot does not.
+The old databases are encrypted like backups, and read back before the wipe. So if
+backup.recipients is set, the restore needs one of those keys even if the snapshot does not.
 
 An unreachable control plane must be powered off, or named with --lost. If the restore
 is interrupted after its first wipe, run it again to continue. The daemon never starts or
@@ -44,7 +44,7 @@ continues one.
 Exit status: 0 done; 1 a step failed; 2 usage, configuration or inventory error; 3 refused for
 safety; 130 interrupted.`,
 		Example: `  provision cluster restore k8s-prod --dry-run
-  provision cluster restore k8s-prod --identity backup.key
+  provision cluster restore k8s-prod --identity ~/backup-key.txt
   provision cluster restore k8s-prod --snapshot ./db.snapshot --lost node-03`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.restoreEtcd(cmd.Context(), f) },

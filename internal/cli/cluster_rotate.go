@@ -68,7 +68,7 @@ Exit status: 0 done; 1 a node or a check failed; 2 usage, configuration or inven
 	f.shareFlags(c, passFlags)
 	p := c.Flags()
 	p.Lookup("drain-timeout").Usage = "timeout for draining a node, and for restarting a pod (default from provision.yaml)"
-	p.Lookup("no-snapshot").Usage = "take no etcd snapshot first; with --drop-retired-keys and no backup storage, also confirms that no older snapshot is needed"
+	p.Lookup("no-snapshot").Usage = "take no etcd snapshot first; with --drop-retired-keys and no backup section, also confirms that no older snapshot is needed"
 	p.StringSliceVar(&f.secrets, "secrets", nil, "secrets to rotate, separated by commas: "+strings.Join(rotation.Rotatable(), ", ")+"; the last three need version contract v1.14 (default all that the cluster allows)")
 	p.BoolVar(&f.keepPods, "keep-pods", false, "restart no pods, but stop before the last pass and name those that may hold the old secrets")
 	p.BoolVar(&f.revert, "revert", false, "take the unfinished rotation back; not possible once its last pass has begun")

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -252,21 +251,32 @@ func (j *rotationJob) checkBeginning(ctx context.Context, plan upgrade.Plan) err
 // checkOlderSnapshots counts snapshots that cannot be listed as needing a retired key (I14).
 func (j *rotationJob) checkOlderSnapshots(ctx context.Context) {
 	older, err := j.olderSnapshots(ctx)
+	areImplicit := !slices.ContainsFunc(older, func(s web.Snapshot) bool { return !s.Implicit })
+	take := advice.BackupTake.Of(j.flags.Cluster).Inline()
+
+	locations := make([]string, 0, len(older))
+	for _, s := range older {
+		locations = append(locations, s.Location)
+	}
+	listed := strings.Join(locations, ", ")
+
 	switch {
-	case errors.Is(err, web.ErrInvalid) && j.flags.NoSnapshot: // no storage is configured
-	case errors.Is(err, web.ErrInvalid):
-		j.planned.refuse("older etcd snapshots may need a retired key, and there is no backup storage in provision.yaml to look in: use the file that has it; or, if you need none of them, run `%s`",
-			j.s.flags.propose("cluster rotate", "--drop-retired-keys", "--no-snapshot"))
 	case err != nil:
 		j.planned.refuse("older etcd snapshots may need a retired key, and they cannot be listed: %v", err)
-	case len(older) > 0:
-		j.planned.refuse("these etcd snapshots may need a retired key: %s; wait until the retention has removed them, or delete them", strings.Join(older, ", "))
+	case len(older) == 0:
+	case !areImplicit:
+		j.planned.refuse("these etcd snapshots may need a retired key: %s; wait until the retention has removed them, or delete them", listed)
+	case j.flags.NoSnapshot:
+		j.planned.warn("these etcd snapshots may not be restorable afterwards: %s; %s takes a new one", listed, take)
+	default:
+		j.planned.refuse("these etcd snapshots may need a retired key: %s; if you need none of them, take a new one with %s, and run `%s`",
+			listed, take, j.s.flags.propose("cluster rotate", "--drop-retired-keys", "--no-snapshot"))
 	}
 	j.planned.warn("Secrets in older snapshots that you keep elsewhere, and in the remains-* files of a restore, become unreadable")
 }
 
 // olderSnapshots returns the stored snapshots from before the latest rotation of the encryption key ended.
-func (j *rotationJob) olderSnapshots(ctx context.Context) (older []string, err error) {
+func (j *rotationJob) olderSnapshots(ctx context.Context) (older []web.Snapshot, err error) {
 	var retired time.Time
 	for _, r := range j.file.Bundle.Retired {
 		if r.EncryptionKey != "" {
@@ -276,7 +286,7 @@ func (j *rotationJob) olderSnapshots(ctx context.Context) (older []string, err e
 	all, err := j.d.Snapshots(ctx, j.flags.Cluster)
 	for _, s := range all {
 		if !s.Taken.After(retired) {
-			older = append(older, s.Location)
+			older = append(older, s)
 		}
 	}
 	return older, err

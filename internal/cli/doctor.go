@@ -185,7 +185,8 @@ func (s *session) checkInventory(o *doctor.Options) (_ []doctor.Finding, cluster
 func checkBackupStorage(ctx context.Context, c *settings.File, clusters []string) (found []doctor.Finding) {
 	backups := c.Backups()
 	check := backups.CheckStorage
-	if !backups.Enabled() {
+	isImplicit := !backups.IsConfigured() && c.Upgrade.Snapshots == ""
+	if !backups.IsConfigured() && (!isImplicit || !backups.Enabled()) {
 		check = c.Upgrade.CheckStorage
 	}
 	for _, name := range clusters {
@@ -195,12 +196,19 @@ func checkBackupStorage(ctx context.Context, c *settings.File, clusters []string
 		case errors.Is(err, fs.ErrPermission):
 			finding.Result, finding.Message, finding.Hint = doctor.Warn, err.Error(), "run doctor as the daemon's user, with its environment"
 			return append(found, finding)
+		case err != nil && isImplicit:
+			finding.Result, finding.Message = doctor.Warn, err.Error()
+			finding.Hint = "until this is fixed, etcd is not backed up; see " + wording.ManualURL("backups.md#storage")
+			return append(found, finding)
 		case err != nil:
 			finding.Result, finding.Message = doctor.Fail, err.Error()
 			finding.Hint = "until this is fixed, backups fail and rollouts are refused; see " + wording.ManualURL("backups.md#storage")
 			return append(found, finding)
 		case location != "" && keepsBackupsLocally(c):
 			finding.Result = doctor.Fail
+			if isImplicit {
+				finding.Result = doctor.Warn
+			}
 			finding.Message = "only this controller has these snapshots, and a pod loses them when it is replaced"
 			finding.Hint = "set backup.s3, or set backup.folder to a volume that all controllers share"
 			return append(found, finding)
@@ -215,7 +223,9 @@ func checkBackupStorage(ctx context.Context, c *settings.File, clusters []string
 func keepsBackupsLocally(c *settings.File) bool {
 	hasStorage := c.Backup.Folder != "" || c.Backup.S3.Bucket != ""
 
-	return c.SharesState() && c.Backup.Enabled() && !hasStorage
+	usesPlainFolder := !c.Backup.IsConfigured() && c.Upgrade.Snapshots != ""
+
+	return c.SharesState() && !hasStorage && !usesPlainFolder
 }
 
 // examineConfigs makes the check of the machine configs with which a run begins, and shows its first error.

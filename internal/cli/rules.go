@@ -104,6 +104,7 @@ var rules = map[string]rule{
 	"cluster init":       {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, rewritesInventory: true},
 	"cluster adopt":      {selects: clusterFlag, uses: fileFlags, formats: sharedFormats, argument: aCluster},
 	"cluster backup":     {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
+	"cluster backup key": {selects: clusterFlag, uses: fileFlags, readsDaemonCommit: true, argument: aCluster},
 	"cluster bootstrap":  {selects: clusterFlag, uses: daemonFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"cluster defrag":     {selects: clusterFlag, uses: boardFlags, formats: sharedFormats, argument: aCluster, daemons: true},
 	"cluster health":     {selects: selectionFlags, uses: daemonFlags, formats: formatsWith("wide"), argument: aCluster},
@@ -129,7 +130,10 @@ var commandsByNeed = map[isolation.Need][]string{
 		"", "plan", "install", "upgrade", "wipe", "resume", "inventory show", "inventory render",
 		"assets list", "assets pull", "cluster bootstrap", "cluster restore", "config render",
 	},
-	isolation.Running: {"cluster health", "cluster backup", "cluster kubeconfig", "cluster defrag", "config diff", "config apply", "reboot", "remove"},
+	isolation.Running: {
+		"cluster health", "cluster backup", "cluster backup key", "cluster kubeconfig", "cluster defrag",
+		"config diff", "config apply", "reboot", "remove",
+	},
 	isolation.Machines: {
 		"hold", "release", "stop", "suspend", "status", "watch", "events", "console", "bmc", "bmc boot", "bmc media insert", "bmc media eject",
 	},

@@ -102,7 +102,7 @@ func planNotes(plan upgrade.Plan) []string {
 	case plan.Continues == "" && slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool {
 		return n.Role == upgrade.ControlPlane && n.Action == upgrade.ActionUpgrade
 	}):
-		notes = append(notes, "No etcd snapshot is taken; the setting backup.recipients enables it.")
+		notes = append(notes, "No etcd snapshot is taken, because backup.interval is 0s or the inventory lacks the key of the etcd CA; the setting backup.recipients enables it.")
 	}
 	return notes
 }

@@ -106,7 +106,7 @@ func (bk *backupKeeper) newSchedule(name string, interval time.Duration, slots *
 	return &backup.Schedule{
 		Interval: interval,
 		Newest: func(ctx context.Context) (time.Time, error) {
-			newest, err := withBackups(ctx, bk, name, (*cluster.Backups).Newest)
+			newest, err := withBackups(ctx, bk, name, findNewestEncrypted)
 			if err != nil || !newest.IsZero() || interval > 0 {
 				return newest, err
 			}
@@ -141,6 +141,15 @@ func (bk *backupKeeper) newSchedule(name string, interval time.Duration, slots *
 			bk.events.announce(name, "", lifecycle.BackupFailed, "the etcd backup failed; retrying", err)
 		},
 	}
+}
+
+// findNewestEncrypted keeps the schedule from writing into the plain folder of upgrade.snapshots.
+func findNewestEncrypted(b *cluster.Backups, ctx context.Context) (time.Time, error) { //nolint:revive // it has the form of a method
+	if !b.Encrypts() {
+		return time.Time{}, backup.ErrOff
+	}
+
+	return b.Newest(ctx)
 }
 
 // installingError is no failure for a cluster that has never had a snapshot.

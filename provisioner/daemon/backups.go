@@ -102,7 +102,7 @@ func (bk *backupKeeper) takeSnapshot(ctx context.Context, name string, take func
 	for _, warning := range taken.Warnings {
 		bk.events.announce(name, "", lifecycle.BackupWarning, warning, nil)
 	}
-	if schedule != nil {
+	if schedule != nil && taken.Encrypted {
 		schedule.Succeeded(taken.Taken)
 	}
 	return taken, nil

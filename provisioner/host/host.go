@@ -106,11 +106,16 @@ func (h *Host) Inventory(g source.Generation) install.Inventory {
 	}
 }
 
-// newestSnapshot returns "" if a cluster has none, or if no storage is configured.
+// newestSnapshot returns "" if a cluster has none. A failure of implicit backups holds no installation.
 func (h *Host) newestSnapshot(ctx context.Context, name string, g source.Generation) (string, error) {
-	if u := h.opts.Upgrades; !u.Backup.Enabled() && u.Config.Snapshots == "" {
-		return "", nil
+	location, err := h.findNewestSnapshot(ctx, name, g)
+	if u := h.opts.Upgrades; !u.Backup.IsConfigured() && u.Config.Snapshots == "" {
+		return location, nil
 	}
+	return location, err
+}
+
+func (h *Host) findNewestSnapshot(ctx context.Context, name string, g source.Generation) (string, error) {
 	backups, err := h.Backups(ctx, name, g)
 	if err != nil {
 		return "", err

@@ -112,6 +112,8 @@ type Options struct {
 	// Custom and Snapshots may be nil.
 	Custom    Custom
 	Snapshots Snapshots
+	// SnapshotOptional lets the rollout go on if its snapshot fails.
+	SnapshotOptional bool
 	// Locks also exclude controllers that use another store.
 	Locks []Locker
 	// Holder names this controller to others.

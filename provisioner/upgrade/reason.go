@@ -127,7 +127,7 @@ const (
 	CodeCheckPassed       Code = "check-passed"               // a custom check passes, or the rollout will wait for this storage
 	CodeCheckFailed       Code = "check-failed"               // a custom check did not pass within its timeout. In a plan this blocks nothing, because the rollout waits for the check
 	CodeHookFailed        Code = "hook-failed"                // a custom hook failed
-	CodeSnapshot          Code = "snapshot-failed"            // the etcd snapshot failed, or its storage is full or unreachable, so no control plane is changed
+	CodeSnapshot          Code = "snapshot-failed"            // the etcd snapshot failed, or its storage is full or unreachable, so no control plane is changed. It is only a note if backups are not configured
 	CodeNoSnapshot        Code = "no-snapshot"                // --no-snapshot has waived the etcd snapshot
 	CodeUnfinished        Code = "upgrade-unfinished"         // a rollout of another kind or to another target is unfinished. This is only a note if a config change goes before it
 	CodeBusy              Code = "busy"                       // another job of this daemon is working on the cluster

@@ -39,7 +39,7 @@ func (r *Runner) planSnapshot(plan *Plan, run Run) {
 }
 
 // snapshotEtcd takes one snapshot for the run, before its first control plane changes. Without it, only a dead machine
-// is changed, or a node repaired.
+// is changed, or a node repaired, unless it is optional.
 func (r *Runner) snapshotEtcd(ctx context.Context, next Task) error {
 	run := r.currentRun()
 	if r.o.Snapshots == nil || next.Record.Role != ControlPlane || run.Snapshot != "" {
@@ -57,7 +57,7 @@ func (r *Runner) snapshotEtcd(ctx context.Context, next Task) error {
 	switch {
 	case ctx.Err() != nil:
 		return r.interrupted(ctx.Err())
-	case err != nil && (next.Dead || next.Record.Repair):
+	case err != nil && (r.o.SnapshotOptional || next.Dead || next.Record.Repair):
 		event.Message, event.Error = "continuing without an etcd snapshot", err.Error()
 		return r.publish(ctx, event)
 	case err != nil:

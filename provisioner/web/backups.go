@@ -22,6 +22,8 @@ type Snapshot struct {
 	Ownership string `json:"ownership,omitempty"`
 	// Alarm is NOSPACE or CORRUPT if etcd had that alarm. Such a snapshot never displaces a clean one, and a restore prefers a clean one.
 	Alarm string `json:"alarm,omitempty"`
+	// Implicit means that it is in the default folder of a daemon whose settings name no recipients, folder or bucket.
+	Implicit bool `json:"implicit,omitempty"`
 }
 
 // TakenSnapshot is a new snapshot.

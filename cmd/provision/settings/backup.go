@@ -8,10 +8,7 @@ import (
 
 // Backups returns the section backup with its default folder, which provision.service can write.
 func (c *File) Backups() cluster.BackupConfig {
-	b := c.Backup
-	if b.Folder == "" && b.S3.Bucket == "" {
-		b.Folder = filepath.Join(c.folder(), "backups")
-	}
+	b := cluster.BackupConfig{Settings: c.Backup, DefaultFolder: Absolute(filepath.Join(c.folder(), "backups"))}
 	b.Folder = Absolute(b.Folder)
 	return b
 }

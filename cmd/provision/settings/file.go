@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/safety/outlet"
 	"github.com/talos-provision/provision/internal/util/setting"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -45,13 +46,13 @@ type File struct {
 	Assets  Assets `yaml:"assets"`
 	Power   Power  `yaml:"power"`
 	// PowerDrivers switch machines that have no BMC.
-	PowerDrivers outlet.Drivers       `yaml:"powerDrivers"`
-	Budgets      Budgets              `yaml:"budgets"`
-	Talos        Talos                `yaml:"talos"`
-	Upgrade      cluster.Config       `yaml:"upgrade"`
-	Backup       cluster.BackupConfig `yaml:"backup"`
-	Admin        Admin                `yaml:"admin"`
-	Serve        Serve                `yaml:"serve"`
+	PowerDrivers outlet.Drivers  `yaml:"powerDrivers"`
+	Budgets      Budgets         `yaml:"budgets"`
+	Talos        Talos           `yaml:"talos"`
+	Upgrade      cluster.Config  `yaml:"upgrade"`
+	Backup       backup.Settings `yaml:"backup"`
+	Admin        Admin           `yaml:"admin"`
+	Serve        Serve           `yaml:"serve"`
 	// Webhooks receive the events, from the daemon that leads the site.
 	Webhooks []Webhook `yaml:"webhooks"`
 	Client   Client    `yaml:"client"`
@@ -159,7 +160,7 @@ func Default() File {
 		Serve:     Serve{ProbeInterval: daemon.DefaultProbeInterval},
 		Talos:     Talos{Delivery: string(install.DeliverByAPI)},
 		Upgrade:   cluster.DefaultConfig(),
-		Backup:    cluster.DefaultBackupConfig(),
+		Backup:    backup.DefaultSettings(),
 	}
 }
 

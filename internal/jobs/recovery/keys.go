@@ -42,7 +42,7 @@ func (r *Restore) checkRemainsKey() ([]web.Obstacle, error) {
 	if _, err := r.remains(); !errors.Is(err, agekeys.ErrNoIdentity) {
 		return nil, err
 	}
-	setting := "backup.recipients"
+	setting := "backup.recipients or the key that is derived from the etcd CA"
 	if len(r.Request.SaveRecipients) > 0 {
 		setting = "--save-recipient"
 	}

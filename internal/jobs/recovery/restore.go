@@ -33,7 +33,7 @@ type Options struct {
 	Request web.RestoreRequest
 	// By names the operator.
 	By string
-	// Backups is nil if none are configured.
+	// Backups is nil if the cluster has none.
 	Backups *backup.Repository
 	// The timeouts are those of the section upgrade of provision.yaml.
 	RebootTimeout, VerifyTimeout, Grace time.Duration
@@ -107,7 +107,7 @@ const (
 // Plan verifies the snapshot and observes the control planes. It changes nothing.
 func (r *Restore) Plan(ctx context.Context) (plan web.RestorePlan, err error) {
 	ctx = dialonce.Remember(ctx)
-	r.planned, r.keys = false, agekeys.NewKeyring(string(r.Request.Identities))
+	r.planned, r.keys = false, backup.NewKeyring(r.cluster, string(r.Request.Identities))
 	if r.record, err = restore.Load(r.cluster.Registry(), r.Request.Cluster); err != nil {
 		return plan, err
 	}

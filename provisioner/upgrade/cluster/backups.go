@@ -3,10 +3,10 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/talos-provision/provision/internal/backup"
-	"github.com/talos-provision/provision/internal/backup/agekeys"
 	"github.com/talos-provision/provision/internal/jobs/recovery"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
@@ -16,7 +16,7 @@ import (
 // Backups takes, lists and verifies the etcd snapshots of the cluster in Options.Request. It asks no BMC.
 type Backups struct{ etcd backup.Etcd }
 
-// NewBackups returns a web.ErrInvalid if no storage is configured. It contacts nothing.
+// NewBackups returns a web.ErrInvalid that wraps backup.ErrOff if the cluster has no storage. It contacts nothing.
 func NewBackups(_ context.Context, o Options) (*Backups, error) {
 	c := o.handle()
 	repository, err := o.repository(c)
@@ -24,7 +24,8 @@ func NewBackups(_ context.Context, o Options) (*Backups, error) {
 		return nil, web.Invalid(err, "")
 	}
 	if repository == nil {
-		return nil, web.Invalid(errors.New("backups are not configured"), "set backup.recipients in "+o.settingsFile()+", and restart the daemon; see "+wording.ManualURL("backups.md"))
+		return nil, web.Invalid(fmt.Errorf("%w: %w", backup.ErrOff, backup.ErrNoKey),
+			"set backup.recipients in "+o.settingsFile()+", and restart the daemon; see "+wording.ManualURL("backups.md"))
 	}
 	return &Backups{backup.Etcd{Cluster: c, Repository: repository}}, nil
 }
@@ -42,9 +43,12 @@ func VerifyFile(ctx context.Context, o Options, r web.VerifyRequest) (web.Verifi
 func describeSnapshot(s backup.Snapshot) web.Snapshot {
 	return web.Snapshot{
 		Name: s.Name, Location: s.Location, Taken: s.Taken, Size: s.Size, Encrypted: s.Encrypted, Generation: s.Generation, Ownership: string(s.Ownership),
-		Alarm: s.Alarm,
+		Alarm: s.Alarm, Implicit: s.Implicit,
 	}
 }
+
+// Encrypts is false if the cluster has only the folder of upgrade.snapshots.
+func (b *Backups) Encrypts() bool { return b.etcd.Repository.Encrypts() }
 
 // NewestScheduled returns the time from which the schedule counts, or the zero time.
 func (b *Backups) NewestScheduled(ctx context.Context) (time.Time, error) {
@@ -82,7 +86,7 @@ func describeSaved(saved backup.Saved, err error) (web.TakenSnapshot, error) {
 
 // Verify reads a whole snapshot, and checks its encryption, etcd's checksum, and that it is this cluster's.
 func (b *Backups) Verify(ctx context.Context, r web.VerifyRequest) (web.VerifiedSnapshot, error) {
-	keys := agekeys.NewKeyring(string(r.Identities))
+	keys := backup.NewKeyring(b.etcd.Cluster, string(r.Identities))
 	verified, err := b.etcd.Verify(ctx, backup.Reader{Backups: b.etcd.Repository, Keys: keys, SkipHashCheck: r.SkipHashCheck}, r.Name)
 	if errors.Is(err, backup.ErrNotFound) && r.Name != "" {
 		err = web.NotFound("%v; %s shows the names", err, advice.BackupList.Of(b.etcd.Cluster.Name).Inline())

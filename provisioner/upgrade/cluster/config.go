@@ -48,7 +48,7 @@ type Config struct {
 	// LeaseRenew is how often the Lease is renewed.
 	LeaseRenew time.Duration `yaml:"leaseRenew"`
 	// Snapshots is the directory that receives an unencrypted etcd snapshot before the first control plane changes, unless
-	// `backup` is configured.
+	// `backup` names recipients, a folder or a bucket.
 	Snapshots string `yaml:"snapshots"`
 	// KeepSnapshots is how many snapshots of each cluster are kept there.
 	KeepSnapshots int `yaml:"keepSnapshots"`

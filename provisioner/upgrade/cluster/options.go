@@ -43,12 +43,13 @@ func (u *Upgrade) guards() (upgrade.Options, error) {
 	}
 	// The daemon gets the digest with a person's confirmation. Its own rollouts are approved by the inventory, anew with each plan.
 	o.Unattended, o.Automatic = u.live.Follows() && u.Request.Digest == "" && u.partOf == "" && !u.automatic, u.automatic
-	repository, err := u.repository(u.live)
+	repository, err := backup.ForRollouts(u.Backup, u.Config.plainFolder(), u.live)
 	if err != nil {
 		return o, web.Invalid(err, "")
 	}
 	if repository != nil {
 		o.Snapshots = snapshots{backup.Etcd{Cluster: u.live, Repository: repository}}
+		o.SnapshotOptional = repository.IsImplicit()
 	}
 	if u.follows {
 		o.Wanted = u.wanted

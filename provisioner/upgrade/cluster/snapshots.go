@@ -13,11 +13,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// BackupConfig is the section backup of provision.yaml.
+// BackupConfig has the section backup of provision.yaml.
 type BackupConfig = backup.Config
-
-// DefaultBackupConfig returns the defaults.
-func DefaultBackupConfig() BackupConfig { return backup.DefaultConfig() }
 
 func (c *Config) plainFolder() backup.Plain {
 	return backup.Plain{Folder: c.Snapshots, Keep: c.KeepSnapshots}
@@ -28,9 +25,9 @@ func (c *Config) CheckStorage(ctx context.Context, cluster string) (location str
 	return c.plainFolder().CheckStorage(ctx, cluster)
 }
 
-// repository returns the cluster's repository, or nil if neither backup nor upgrade.snapshots is configured.
+// repository returns the cluster's repository, or nil if it has none.
 func (o Options) repository(c *live.Cluster) (*backup.Repository, error) {
-	return backup.New(o.Backup, o.Config.plainFolder(), c.Name, backup.OwnerOf(c))
+	return backup.ForCluster(o.Backup, o.Config.plainFolder(), c)
 }
 
 // snapshots takes the snapshot before a rollout.
@@ -61,6 +58,10 @@ func (u *Upgrade) storageFindings(ctx context.Context, o upgrade.Options, comman
 		return nil
 	}
 	f := upgrade.Find(upgrade.CodeSnapshot, "", "the etcd snapshot cannot be stored: %v", err)
+	if o.SnapshotOptional {
+		f.Blocks, f.Hint = upgrade.ScopeNote, "fix that first if you want a snapshot; otherwise the job goes on without one"
+		return []upgrade.Finding{f}
+	}
 	f.Hint = "fix the backup storage; or, if this cannot wait, go without a snapshot: `" + command + "`"
 	if u.noBMC && (errors.Is(err, fs.ErrPermission) || errors.Is(err, fs.ErrNotExist)) { // a comparison in a pipeline lacks the daemon's key
 		f.Blocks = upgrade.ScopeNote

@@ -30,5 +30,6 @@ spec:
             - {name: etcd, mountPath: /run/secrets/etcd, readOnly: true}
       volumes:
         - {name: etcd, secret: {secretName: provision-etcd, defaultMode: 0440}}
-        - {name: state, persistentVolumeClaim: null, emptyDir: {sizeLimit: 1Gi}}
+        # Without backup.s3, it also holds the etcd snapshots. The pod is evicted if they exceed the limit.
+        - {name: state, persistentVolumeClaim: null, emptyDir: {sizeLimit: 20Gi}}
         - {name: cache, persistentVolumeClaim: null, emptyDir: {sizeLimit: 20Gi}}

@@ -5,10 +5,10 @@ etcd:
   caFile: /run/secrets/etcd/ca.crt
   certFile: /run/secrets/etcd/tls.crt
   keyFile: /run/secrets/etcd/tls.key
-# These pods have no lasting volume, so etcd backups need a bucket:
-# backup:
-#   recipients: [age1…]
-#   s3: {endpoint: https://s3.example.com, bucket: etcd-backups}
+backup:
+  # These pods have no lasting volume, so their etcd snapshots are lost with them. Name a bucket, and remove keep.
+  # s3: {endpoint: https://s3.example.com, bucket: etcd-backups}
+  keep: 2
 site: main
 network: {interface: eth1}
 dhcp:

@@ -1,0 +1,94 @@
+package cli_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/internal/backup/agekeys"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+var loneControlPlane = fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}}
+
+func TestI31WithoutAnySettingALostEtcdIsRestoredByThePrintedStep(t *testing.T) {
+	t.Parallel()
+
+	site := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}})
+	state := filepath.Join(folderOf(site.Fleet), "state")
+	s := restoreSite{upgradeSite: site, backups: filepath.Join(state, "backups")}
+
+	s.StoreData("prod", "backed up")
+	s.upgradeTo(after, "--yes").says(t, exitDone)
+	s.StoreData("prod", "newer")
+
+	// A new host has the inventory and the snapshots.
+	if err := os.Remove(filepath.Join(state, "state.db")); err != nil {
+		t.Fatal(err)
+	}
+
+	if verified := backupData[web.VerifiedSnapshot](site, "verify", "prod"); !verified.Encrypted || verified.Ownership != "own" {
+		t.Errorf("the snapshot of the upgrade is %+v", verified)
+	}
+
+	s.powerOff("node-01", "node-03")
+
+	printed := s.provision("cluster", "health").out
+
+	step := regexp.MustCompile(`provision (cluster restore [^\n` + "`" + `]*)`).FindStringSubmatch(printed)
+	if step == nil {
+		t.Fatalf("no restore is advised:\n%s", printed)
+	}
+
+	provision(t, append(strings.Fields(step[1]), "--yes")...).says(t, exitDone)
+	s.isRestored("backed up", 1, "node-02")
+
+	remains := s.files("prod/remains-*")
+	if len(remains) != 1 || !strings.HasPrefix(textOf(t, remains[0]), agekeys.Magic) {
+		t.Fatalf("want one encrypted database among %q", s.files("prod/*"))
+	}
+
+	s.backup("verify", "prod", "--snapshot", remains[0]).says(t, exitDone)
+}
+
+func TestAFailingDefaultBackupIsShownAndBlocksNoRollout(t *testing.T) {
+	t.Parallel()
+
+	s := newUpgradeSite(t, loneControlPlane)
+	state := filepath.Join(folderOf(s.Fleet), "state")
+
+	if err := os.MkdirAll(state, 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	writeFile(t, filepath.Join(state, "backups"), "no folder, not even for root")
+
+	s.upgradeTo(after, "--single-node", "--yes").says(t, exitDone, "note (snapshot-failed)", "continuing without an etcd snapshot")
+	s.allRun(after)
+
+	startDaemon(t, s.Fleet).untilCondition("degraded", func(c web.Condition) bool { return c.Has(web.BlockerBackup) })
+}
+
+func TestADaemonBacksUpWithoutASettingAndAnIntervalOfZeroEndsThat(t *testing.T) {
+	t.Parallel()
+
+	s := newUpgradeSite(t, loneControlPlane)
+	list := func() []web.Snapshot { return backupData[[]web.Snapshot](s, "list", "prod") }
+
+	d := startDaemon(t, s.Fleet)
+	s.eventually("a scheduled snapshot", func() bool { return len(list()) > 0 })
+	d.stop()
+
+	scheduled := list()
+
+	edit(t, s.Fleet, "provision.yaml", "talos:\n", "backup: {interval: 0s}\ntalos:\n")
+	s.upgradeTo(after, "--single-node", "--yes").says(t, exitDone)
+
+	if all := list(); !slices.Equal(all, scheduled) {
+		t.Errorf("the snapshots are %+v, want %+v", all, scheduled)
+	}
+}
