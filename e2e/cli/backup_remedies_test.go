@@ -64,7 +64,7 @@ func TestARolloutNeedsRoomForTodaysDatabaseAndDisplacesNoScheduledSnapshot(t *te
 	}
 	s.provision("cluster", "backup", "list", "prod").says(t, exitDone, "-rollout")
 	s.SetEtcdSize("prod", 1<<60, 1<<20)
-	s.provision(reboot...).says(t, exitRefused, "snapshot-failed", "1.0 EiB needed")
+	s.provision(reboot...).says(t, exitRefused, "snapshot-failed", "1024 PiB more are needed")
 }
 
 func TestTheCommandOfAFailingBackupEndsTheFailure(t *testing.T) {

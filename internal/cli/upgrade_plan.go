@@ -98,11 +98,14 @@ func planNotes(plan upgrade.Plan) []string {
 	switch {
 	case plan.Snapshot != "":
 		notes = append(notes, "An etcd snapshot will be saved to "+plan.Snapshot+" before the first control plane changes.")
-	case slices.ContainsFunc(plan.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeNoSnapshot }): // it says so itself
+	case slices.ContainsFunc(plan.Findings, func(f upgrade.Finding) bool {
+		return f.Code == upgrade.CodeNoSnapshot || f.Code == upgrade.CodeSnapshot
+	}): // it says so itself
 	case plan.Continues == "" && slices.ContainsFunc(plan.Nodes, func(n upgrade.PlanNode) bool {
 		return n.Role == upgrade.ControlPlane && n.Action == upgrade.ActionUpgrade
 	}):
-		notes = append(notes, "No etcd snapshot is taken, because backup.interval is 0s or the inventory lacks the key of the etcd CA; the setting backup.recipients enables it.")
+		notes = append(notes, "No etcd snapshot is taken, because backup.interval is 0s or the inventory lacks the key of the etcd CA; "+
+			"the setting backup.recipients enables it.")
 	}
 	return notes
 }

@@ -81,7 +81,11 @@ func (u *Upgrade) checkSnapshotStorage(ctx context.Context, o upgrade.Options, p
 	if plan.Continues != "" {
 		command = advice.Resume.Of(plan.Cluster).With("--no-snapshot").String()
 	}
-	plan.Findings = append(plan.Findings, u.storageFindings(ctx, o, command)...)
+	findings := u.storageFindings(ctx, o, command)
+	if o.SnapshotOptional && len(findings) > 0 { // it is tried, but must not be promised
+		plan.Snapshot = ""
+	}
+	plan.Findings = append(plan.Findings, findings...)
 }
 
 // snapshotFindings is checkSnapshotStorage for the removal of a living node.
