@@ -159,7 +159,6 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 
 	// Backups of etcd.
 	{match: re(`age-keygen -o ~/backup-key\.txt`), way: executed, after: `echo "backup: {recipients: [$(age-keygen -y ~/backup-key.txt)]}" >>provision.yaml`},
-	{match: re(`snapshot=\$\(provision cluster backup list .*`), way: executed},
 	{match: re(`provision cluster backup key k8s-prod \| age .*`), way: executed, after: `test -s ~/etcd.snapshot`},
 	{page: "docs/backups.md", match: re(`provision cluster backup (take|list|verify) k8s-prod.*`), way: executed, says: `etcd-\S+\.snapshot\.age`},
 	{match: re(`provision cluster restore k8s-prod( --dry-run)?`), way: elsewhere, by: "TestI31WithoutAnySettingALostEtcdIsRestoredByThePrintedStep"},
