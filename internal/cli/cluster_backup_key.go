@@ -54,5 +54,5 @@ func (a *app) printBackupKey(ctx context.Context) error {
 		return err
 	}
 
-	return tell(a.out, "%s", file)
+	return a.printDocument(file)
 }
