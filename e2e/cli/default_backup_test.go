@@ -92,3 +92,39 @@ func TestADaemonBacksUpWithoutASettingAndAnIntervalOfZeroEndsThat(t *testing.T) 
 		t.Errorf("the snapshots are %+v, want %+v", all, scheduled)
 	}
 }
+
+func TestAClusterWithoutTheKeyOfItsEtcdCAGetsNeitherPlainSnapshotsNorAnAlarm(t *testing.T) {
+	t.Parallel()
+
+	s, plain := newUpgradeSite(t, loneControlPlane), t.TempDir()
+	s.dropDefaults("machineConfig")
+	s.backup("take", "prod").says(t, exitUsage, "backup.recipients")
+
+	edit(t, s.Fleet, "provision.yaml", "upgrade:\n", "upgrade:\n  snapshots: "+plain+"\n")
+
+	d := startDaemon(t, s.Fleet)
+	d.untilCondition("Ready", func(c web.Condition) bool { return c.Status == web.ConditionReady })
+	d.stop()
+
+	if all := backupData[[]web.Snapshot](s, "list", "prod"); len(all) > 0 {
+		t.Errorf("the daemon has stored %+v", all)
+	}
+}
+
+func TestASnapshotFromBeforeARotationIsRestoredWithTheNewBundleAlone(t *testing.T) {
+	t.Parallel()
+
+	site := newCredentialSite(t, 0)
+	s := restoreSite{upgradeSite: site.upgradeSite}
+
+	s.StoreData("prod", "backed up")
+	taken := backupData[web.TakenSnapshot](s.upgradeSite, "take", "prod")
+	s.StoreData("prod", "newer")
+
+	s.provision("cluster", "rotate", "prod", "--secrets", "talos-ca", "--single-node", "--yes").says(t, exitDone)
+	s.provision("cluster", "restore", "prod", "--snapshot", taken.Name, "--accept-data-loss", "--yes").says(t, exitDone)
+
+	if data := s.report().Data; data != "backed up" {
+		t.Errorf("etcd has %q", data)
+	}
+}
