@@ -30,6 +30,8 @@ var (
 	ErrForbidden = errors.New("the BMC user has insufficient privileges")
 	// ErrUnreachable: there was no answer from the BMC.
 	ErrUnreachable = errors.New("the BMC is unreachable")
+	// ErrKeyChanged: the BMC has another key than Config.Fingerprint. The error is a KeyError.
+	ErrKeyChanged = errors.New("the BMC's key has changed")
 	// ErrUnidentified: Config.ServersOnly has kept the password from a device.
 	ErrUnidentified = errors.New("it does not show that it is a server's BMC, and got no password")
 	// ErrOverrideNotKept: the BMC accepted a boot override, but does not show it (I4).
@@ -98,7 +100,7 @@ var hints = []struct {
 	{ipmi.ErrNoAnswer, "check the network to the BMC and that the server has power, or reset the BMC, which does not restart the machine"},
 	{ipmi.ErrGarbled, "check the network to the BMC and retry, or update the BMC's firmware"},
 	{ErrSessionLimit, "close sessions on the BMC, or wait about 30 minutes until they time out"},
-	{errFingerprint, "if the BMC was replaced or its certificate renewed, read the new fingerprint in the BMC's web UI and update bmc.fingerprint; otherwise the connection to the BMC is being intercepted"},
+	{ErrKeyChanged, "if the BMC was replaced or its certificate renewed, read the new fingerprint in the BMC's web UI and update bmc.fingerprint; otherwise the connection to the BMC is being intercepted"},
 	{errCertificate, "set bmc.caFile to the CA that signed the BMC's certificate, or bmc.fingerprint to the key's fingerprint after comparing it with the BMC's web UI, or bmc.insecure: true"},
 	{errBadCertificate, "give the BMC a new certificate; if the serial number of this one is negative, GODEBUG=x509negativeserial=1 in the environment of provision accepts it"},
 	{errOldTLS, "update the BMC's firmware, or set bmc.legacyTLS: true"},

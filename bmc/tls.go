@@ -64,7 +64,7 @@ func (e *KeyError) Error() string {
 		return fmt.Sprintf("%v (its key has the fingerprint %s): %v", errCertificate, e.Presented, e.unverified)
 	}
 
-	return fmt.Sprintf("%v from %s to %s", errFingerprint, e.Pinned, e.Presented)
+	return fmt.Sprintf("%v from %s to %s", ErrKeyChanged, e.Pinned, e.Presented)
 }
 
 // Unwrap returns the kinds of the error.
@@ -73,7 +73,7 @@ func (e *KeyError) Unwrap() []error {
 		return []error{ErrUnreachable, errCertificate, e.unverified}
 	}
 
-	return []error{ErrUnreachable, errFingerprint}
+	return []error{ErrUnreachable, ErrKeyChanged}
 }
 
 // FindChangedKey returns nil unless an error is about another key than the pinned one.
@@ -174,14 +174,13 @@ func parseFingerprint(s string) (string, error) {
 // Kinds of ErrUnreachable that are caused by TLS.
 var (
 	errCertificate    = errors.New("the BMC's certificate is not trusted")
-	errFingerprint    = errors.New("the BMC's key has changed")
 	errBadCertificate = errors.New("the BMC's certificate is malformed")
 	errOldTLS         = errors.New("the BMC and this client have no TLS version or cipher in common")
 )
 
 // untrustworthy reports whether no other try can succeed.
 func untrustworthy(err error) bool {
-	return errors.Is(err, errCertificate) || errors.Is(err, errFingerprint) || errors.Is(err, errOldTLS) || errors.Is(err, errBadCertificate)
+	return errors.Is(err, errCertificate) || errors.Is(err, ErrKeyChanged) || errors.Is(err, errOldTLS) || errors.Is(err, errBadCertificate)
 }
 
 // tlsKind returns the reason of a failed handshake, or nil for another error.

@@ -94,3 +94,19 @@ func argValue(args, prefix string) (value string, given bool) {
 	}
 	return "", false
 }
+
+// ImpliesNIC reports whether the generated machine config selects the NIC that has booted, by its MAC, because the file names none.
+func (n Node) ImpliesNIC() bool {
+	return n.Interface == "" && len(n.Bond.Members) == 0 && n.IP != "" && n.GeneratesConfig()
+}
+
+// ListNICsByMAC returns the MACs in interface and bond.members.
+func (n Node) ListNICsByMAC() (macs []string) {
+	for _, nic := range append([]string{n.Interface}, n.Bond.Members...) {
+		if mac := identity.NormalizeMAC(strings.TrimPrefix(nic, "enx")); mac != "" {
+			macs = append(macs, mac)
+		}
+	}
+
+	return macs
+}

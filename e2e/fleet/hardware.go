@@ -24,6 +24,7 @@ const (
 	Breakdown   = "breakdown"
 	BMCSilence  = "bmc-silence"
 	BMCRecovery = "bmc-recovery"
+	NewBMCKey   = "new-bmc-key"
 	DiskSwap    = "disk-swap"
 	NICSwap     = "nic-swap"
 	BoardSwap   = "board-swap"
@@ -48,6 +49,7 @@ func HardwareEvents() []HardwareEvent {
 		{Breakdown, "the server goes off, and hangs in POST until its board or all of it is swapped", breakDown},
 		{BMCSilence, "the BMC closes every connection without a response", silenceBMC},
 		{BMCRecovery, "the BMC responds again", recoverBMC},
+		{NewBMCKey, "the BMC has a certificate with another key, as after a firmware update", renewBMCKey},
 		{DiskSwap, "the server is off, and has an empty system disk with another serial", swapSystemDisk},
 		{NICSwap, "the server is off, and its first NIC has another MAC", swapNIC},
 		{BoardSwap, "the server is off, and has another board serial, UUID and MACs", swapBoard},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/e2e/talosnode"
 )
 
@@ -78,4 +79,19 @@ func (m *Machine) renewMAC(card int) {
 	if m.lease.card == card {
 		m.lease = lease{}
 	}
+}
+
+// BMCFingerprint returns the value of bmc.fingerprint for the key that the BMC has now.
+func (m *Machine) BMCFingerprint() string { return bmc.Fingerprint(m.certificate.Leaf) }
+
+func renewBMCKey(_ context.Context, m *Machine) error {
+	certificate, err := m.fleet.authority.Certificate(m.bmcIP.String())
+	if err != nil {
+		return err
+	}
+
+	m.certificate = certificate
+	m.bmc.ReplaceCertificate(certificate)
+
+	return nil
 }

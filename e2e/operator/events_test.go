@@ -41,6 +41,7 @@ const (
 	correctedDisk eventKind = "corrected installDisk of"
 	installNewer  eventKind = "installation with a newer version"
 	lateAPI       eventKind = "late Talos API of"
+	newBMCKey     eventKind = "new key in the BMC of"
 	blockedNTS    eventKind = "new minor version, in a network that blocks NTS"
 )
 
@@ -111,6 +112,7 @@ var eventKinds = map[eventKind]kindOfEvent{
 	correctedDisk: {apply: correctInstallDisk},
 	installNewer:  {startsJob: true, apply: installNewVersion},
 	lateAPI:       {apply: delayTalosAPI},
+	newBMCKey:     {apply: renewBMCKeys},
 	blockedNTS:    {startsJob: true, variant: "patches configure the network", apply: commitVersionWithNTS},
 }
 
@@ -337,6 +339,8 @@ func delayTalosAPI(w *world, e event) {
 
 func silenceBMC(w *world, e event) { w.undergo(fleet.BMCSilence, e.nodes...) }
 
+func renewBMCKeys(w *world, e event) { w.undergo(fleet.NewBMCKey, e.nodes...) }
+
 // replaceDeadServer follows the manual's "Replace a dead server", with a server that a removal has freed if there is one.
 func replaceDeadServer(w *world, e event) {
 	name := e.nodes[0]
@@ -396,7 +400,7 @@ func replaceBoard(w *world, e event) {
 	w.startTask(
 		action{command: "provision hold " + name + " --cluster prod --reason repair"},
 		action{byHand: func() { w.undergo(swap, name) }},
-		action{command: "provision inventory discover --cluster prod --write --bmc " + w.machine(name).BMC().URL()},
+		action{command: "provision inventory discover --cluster prod --pin --write --node " + name},
 		action{command: "provision release " + name + " --cluster prod"},
 	)
 }

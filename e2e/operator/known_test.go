@@ -65,6 +65,25 @@ var knownDays = map[string]story{
 		{kind: hold, nodes: []string{"node-03"}, variant: true, until: atRest},
 		{kind: deadServer, nodes: []string{"node-01"}},
 	}},
+	"the workers are off after their BMCs have got new keys": {hasDaemon: true, events: []event{
+		{kind: newBMCKey, nodes: workers, until: atRest},
+		{kind: powerLoss, nodes: workers},
+	}},
+	"the site loses its power after a BMC has got a new key": {events: []event{
+		{kind: newBMCKey, nodes: []string{"node-02"}, until: atRest},
+		{kind: siteOutage},
+	}},
+	"a worker whose BMC has a new key is reinstalled": {hasDaemon: true, events: []event{
+		{kind: newBMCKey, nodes: []string{"node-04"}, until: atRest},
+		{kind: reinstall, nodes: []string{"node-04"}},
+	}},
+	"an upgrade needs no BMC whose key has changed": {hasDaemon: true, events: []event{
+		{kind: newBMCKey, nodes: []string{"node-02", "node-04"}, until: atRest},
+		{kind: newVersion},
+	}},
+	"a control plane with a pinned BMC gets a new mainboard": {hasDaemon: true, events: []event{
+		{kind: swappedPart, nodes: []string{"node-02"}},
+	}},
 	"a technician swaps a server, and tells nobody": {hasDaemon: true, events: []event{
 		{kind: swappedServer, nodes: []string{"node-04"}},
 	}},

@@ -153,9 +153,10 @@ ip: %s
 install: true
 bmc:
   address: %s
+  fingerprint: %s
 labels:
   role: %s
-`, m.Hardware.Serial, m.Hardware.BoardSerial, m.Hardware.UUID, m.IP, m.BMC().URL(), role)
+`, m.Hardware.Serial, m.Hardware.BoardSerial, m.Hardware.UUID, m.IP, m.BMC().URL(), m.BMCFingerprint(), role)
 
 	if r.pinsDisks {
 		text += "installDisk: " + m.Device(systemDisk).Symlinks[0] + "\n"

@@ -145,7 +145,7 @@ func (s *session) addHardwareFaults(ctx context.Context, report health.Report) h
 			return nil
 		}
 
-		return verdicts[0].ListHardwareFaults()
+		return verdicts[0].ListBMCWarnings()
 	}
 	if len(listFaults()) == 0 {
 		return report
@@ -155,7 +155,7 @@ func (s *session) addHardwareFaults(ctx context.Context, report health.Report) h
 
 	for _, f := range listFaults() {
 		if slices.ContainsFunc(report.Nodes, func(n health.Node) bool { return n.Node == f.Node }) {
-			report.Findings = append(report.Findings, health.Finding{Code: verdict.HardwareFault, Status: health.Healthy, Node: f.Node, Text: f.Text, Hint: f.Hint})
+			report.Findings = append(report.Findings, health.Finding{Code: verdict.Code(f.Code), Status: health.Healthy, Node: f.Node, Text: f.Text, Hint: f.Hint})
 		}
 	}
 

@@ -125,3 +125,10 @@ func hyphens(raw [16]byte) string {
 	s := hex.EncodeToString(raw[:])
 	return s[:8] + "-" + s[8:12] + "-" + s[12:16] + "-" + s[16:20] + "-" + s[20:]
 }
+
+// MissingMACs returns those of some MACs that others do not have, in any spelling.
+func MissingMACs(macs, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(macs), func(mac string) bool {
+		return slices.ContainsFunc(others, func(other string) bool { return NormalizeMAC(other) == NormalizeMAC(mac) })
+	})
+}

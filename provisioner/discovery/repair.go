@@ -43,7 +43,7 @@ func (d *decider) followRepair(p *Proposal, macs []string) {
 
 // findSwappedNICs returns nil unless MACs are both gone and new, because a file may list add-in cards that the BMC does not.
 func findSwappedNICs(listed, reported []string) (gone, added []string) {
-	gone, added = lacking(listed, reported), lacking(reported, listed)
+	gone, added = identity.MissingMACs(listed, reported), identity.MissingMACs(reported, listed)
 	if len(gone) == 0 || len(added) == 0 {
 		return nil, nil
 	}
@@ -70,7 +70,7 @@ func (p *Proposal) noteMissingNICs() {
 	note := func(key string, nics ...string) {
 		for _, nic := range nics {
 			mac := identity.NormalizeMAC(strings.TrimPrefix(nic, "enx"))
-			if mac != "" && len(lacking([]string{mac}, known)) > 0 {
+			if mac != "" && len(identity.MissingMACs([]string{mac}, known)) > 0 {
 				const text = "%s has %s, but the machine reports %s; if that NIC was replaced, name the new one there, and otherwise add it to macs"
 				p.Notes = append(p.Notes, fmt.Sprintf(text, key, nic, strings.Join(reported, ", ")))
 			}
@@ -103,7 +103,7 @@ func (d *decider) followNICs(p *Proposal, reported []string) {
 	listed := n.MACs
 	if single := d.readValue(p.File, "mac"); single != "" {
 		p.replace("mac", []string{single}, follow(single)...)
-		listed = lacking(listed, []string{single})
+		listed = identity.MissingMACs(listed, []string{single})
 	}
 	if len(listed) > 0 {
 		p.replace("macs", listed, append(follow(listed...), added[len(successors):]...)...)
@@ -111,17 +111,9 @@ func (d *decider) followNICs(p *Proposal, reported []string) {
 	identifiers := len(p.Repairs)
 	p.replace("interface", []string{n.Interface}, follow(n.Interface)...)
 	p.replace("bond.members", n.Bond.Members, follow(n.Bond.Members...)...)
-	impliesNIC := n.Interface == "" && len(n.Bond.Members) == 0 && n.IP != "" && n.GeneratesConfig()
-	if len(p.Repairs) > identifiers || impliesNIC {
+	if len(p.Repairs) > identifiers || n.ImpliesNIC() {
 		p.Notes = append(p.Notes, "the config on its disk names a NIC by its old MAC, so it may not get its address; "+wording.ManualURL("nodes.md#a-node-that-is-pinned-to-a-mac")+" says what to do")
 	}
-}
-
-// lacking returns those of some MACs that others do not have.
-func lacking(macs, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(macs), func(mac string) bool {
-		return slices.ContainsFunc(others, func(other string) bool { return identity.NormalizeMAC(other) == identity.NormalizeMAC(mac) })
-	})
 }
 
 // replace gives a key of the file other values. It keeps one for which the machine reports nothing usable.

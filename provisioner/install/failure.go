@@ -23,6 +23,7 @@ const (
 	CauseNotSwitchedOn     Cause = "not switched on"               // the node has no BMC, and its machine did not request its script while the job waited
 	CausePowerDriver       Cause = "power driver"                  // a command of the node's power driver failed, timed out or had no effect
 	CauseBMCUnreachable    Cause = "BMC unreachable"               // there is no TCP, TLS, Redfish or IPMI at the address; `provision doctor` says which. A firewall or `bmc.caFile` can be the reason, and old BMCs need `bmc.legacyTLS`
+	CauseBMCKey            Cause = "BMC key"                       // the BMC has another key than `bmc.fingerprint`, and got no password
 	CauseBMCAuth           Cause = "BMC authentication"            // the BMC rejected the credentials
 	CauseBMCNoPassword     Cause = "no BMC password"               // the variable is not set, or the file or program returns no password
 	CauseBMCNewPassword    Cause = "BMC password must be changed"  // the BMC accepts the password, but allows nothing until you change it, as new BMCs do
@@ -79,6 +80,7 @@ var hints = map[Cause]string{
 	CauseNotSwitchedOn:     "retry, power the machine on, and select network boot in its boot menu; if it did boot from the network, `provision status --unknown` shows the values that it reported",
 	CausePowerDriver:       "check powerDrivers in provision.yaml and the device, then retry",
 	CauseBMCUnreachable:    "check bmc.address, the network to the BMC, and that the BMC has power",
+	CauseBMCKey:            "compare the fingerprint with the BMC web UI, and save it with `provision inventory discover --pin --write`",
 	CauseBMCAuth:           "check bmc.username and the password in bmc.passwordEnv or bmc.passwordFile; only one attempt was made, so that the account is not locked",
 	CauseBMCNoPassword:     "no BMC was contacted; a daemon needs the variable in its own environment",
 	CauseBMCNewPassword:    "change the password in the BMC web UI, then update the variable or file in bmc.passwordEnv or bmc.passwordFile",
@@ -196,6 +198,7 @@ var bmcCauses = []struct {
 	{bmc.ErrUnauthorized, CauseBMCAuth},
 	{bmc.ErrForbidden, CauseBMCRights},
 	{bmc.ErrLicence, CauseBMCLicence},
+	{bmc.ErrKeyChanged, CauseBMCKey},
 	{bmc.ErrUnreachable, CauseBMCUnreachable},
 	{bmc.ErrOverrideNotKept, CauseOverrideNotKept},
 	{bmc.ErrPowerTimeout, CausePower},

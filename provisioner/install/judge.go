@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/internal/util/advice"
@@ -95,6 +96,9 @@ func (pl *planner) checkFile(p *PlanNode, m *observation.Machine, request Reques
 // work that was interrupted (I8), and last what runs on the machine already (I2).
 func (pl *planner) judgeMachine(ctx context.Context, p PlanNode, m *observation.Machine, request Request, unfinished string) PlanNode {
 	interrupted := m.Record.Run == unfinished && touched(m.Record)
+	if skipped, needsNoBMC := pl.judgeBehindNewKey(p, m); needsNoBMC && !interrupted {
+		return skipped
+	}
 	if p = p.admitted(m, interrupted); p.failure != nil {
 		return p
 	}
@@ -124,6 +128,23 @@ func (pl *planner) judgeMachine(ctx context.Context, p PlanNode, m *observation.
 		return p
 	}
 	return pl.judgeSystem(ctx, p, m, request, p.Reinstall && !reinstalledAlready(m.Record, unfinished))
+}
+
+// judgeBehindNewKey skips a running node for which nothing is left to do, so that a changed key of its BMC fails no run.
+func (pl *planner) judgeBehindNewKey(p PlanNode, m *observation.Machine) (_ PlanNode, needsNoBMC bool) {
+	key := bmc.FindChangedKey(m.BMCErr)
+	isOrdinary := m.System == observation.Configured && m.Conflict == "" && m.Known.Hold == nil && m.Stale() == nil
+	if key == nil || !isOrdinary || p.Reinstall {
+		return p, false
+	}
+
+	if action := pl.judgeConfigured(p, m).Action; action != ActionDone && action != ActionSkip {
+		return p, false
+	}
+
+	p.Warnings = append(p.Warnings, key.Error()+"; "+classify(m.BMCErr).bmcHint())
+
+	return p.decide(ActionSkip, "runs its installation at "+p.host+", and its BMC has a new key"), true
 }
 
 // admitted returns the node held or failed if no run may work with its machine. A silent BMC hides neither a hold nor stale

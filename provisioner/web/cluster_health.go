@@ -95,6 +95,13 @@ func (h ClusterHealth) Notices() (notices []HealthIssue) {
 	return notices
 }
 
+// ListBMCWarnings returns the warnings about running nodes that only a reading of their BMCs can find.
+func (h ClusterHealth) ListBMCWarnings() []HealthIssue {
+	return slices.DeleteFunc(slices.Clone(h.Findings), func(f HealthIssue) bool {
+		return f.Code != string(verdict.HardwareFault) && f.Code != string(verdict.BMCKey)
+	})
+}
+
 // ListHardwareFaults returns one warning for each running node whose BMC reports a faulty part.
 func (h ClusterHealth) ListHardwareFaults() []HealthIssue {
 	return slices.DeleteFunc(slices.Clone(h.Findings), func(f HealthIssue) bool { return f.Code != string(verdict.HardwareFault) })

@@ -12,6 +12,8 @@ const (
 	PullFailed       Cause = "pull-failed"
 	NoTimeSync       Cause = "no-time-sync"
 	PoweredOff       Cause = "powered-off"
+	BMCKey           Cause = "bmc-key"
+	OldMAC           Cause = "old-mac"
 	Starting         Cause = "starting"
 	NoNetwork        Cause = "no-network"
 	UpgradeNotBooted Cause = "upgrade-not-booted"
@@ -65,6 +67,6 @@ func Causes() []Cause {
 // urgentCauses come before every job. A hold is only among them if nothing else can bring the quorum back, because a planned
 // repair must not hide an outage.
 var urgentCauses = []Cause{
-	HoldBlocksQuorum, PoweredOff, NewHardware, InPOST, FirmwareUpdate, Starting, NoNetwork, UpgradeNotBooted, NoPowerState, NoResponse,
-	TalosUnreachable, VolumeFailed, NoTimeSync, PullFailed, NoQuorum, StaleEtcd, Wiped, NoConfig, OtherMachine,
+	HoldBlocksQuorum, PoweredOff, NewHardware, InPOST, FirmwareUpdate, BMCKey, OldMAC, Starting, NoNetwork, UpgradeNotBooted,
+	NoPowerState, NoResponse, TalosUnreachable, VolumeFailed, NoTimeSync, PullFailed, NoQuorum, StaleEtcd, Wiped, NoConfig, OtherMachine,
 }

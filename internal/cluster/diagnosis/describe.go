@@ -20,6 +20,8 @@ var describers = map[Cause]func(examination, []Node) Diagnosis{
 	NoTimeSync:       examination.describeNoTimeSync,
 	PullFailed:       examination.describePullFailed,
 	PoweredOff:       examination.describePoweredOff,
+	BMCKey:           examination.describeBMCKey,
+	OldMAC:           examination.describeOldMAC,
 	Starting:         examination.describeStarting,
 	NoNetwork:        examination.describeNoNetwork,
 	UpgradeNotBooted: examination.describeUpgradeNotBooted,
@@ -102,6 +104,39 @@ func (e examination) describePoweredOff(nodes []Node) Diagnosis {
 		Next:     advice.PowerOn.Of(e.Cluster, listNames(nodes)...).Run(),
 		Instead:  slices.Concat(e.offerHold(nodes, "is off for a repair", "are off for a repair"), e.offerDeadRemoval(nodes)),
 	}
+}
+
+func (e examination) describeBMCKey(nodes []Node) Diagnosis {
+	evidence := quoteNodes(nodes, func(n Node) []string { return []string{n.BMCKey} })
+	evidence = append(evidence, "A firmware update, a reset or a new mainboard changes a key. So does somebody who intercepts the connection.")
+
+	return Diagnosis{
+		Summary:  say(nodes, "does not respond, and its BMC has an unknown key", "do not respond, and their BMCs have unknown keys"),
+		Evidence: evidence,
+		Next:     advice.PinKeys(e.Cluster, listNames(nodes)...).Run(),
+		Instead:  e.offerDeadRemoval(nodes),
+	}
+}
+
+// describeOldMAC leaves the wipe to the operator, because the config on the disk cannot be read while the node is silent.
+func (e examination) describeOldMAC(nodes []Node) Diagnosis {
+	n := nodes[0]
+	evidence := "It was installed with " + strings.Join(n.OldMACs, ", ") + ", which the machine no longer has. " +
+		"So Talos cannot set its address, and only a reinstallation brings it a new config."
+
+	d := Diagnosis{
+		Summary:  "the config on the disk of " + n.Name + " names a NIC by its old MAC",
+		Evidence: []string{evidence},
+		Next:     e.openConsole(nodes),
+		Instead:  offer(nodes, e.acceptsReinstall, "has booted without its address", func(Node) advice.Step { return e.reinstall(nodes) }),
+	}
+
+	if d.Instead == nil {
+		d.Next = e.checkAgain("reinstall it once it has install: true, and the other control planes are healthy")
+		d.Instead = e.offerDeadRemoval(nodes)
+	}
+
+	return d
 }
 
 func (e examination) describeStarting(nodes []Node) Diagnosis {

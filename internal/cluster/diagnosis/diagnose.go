@@ -152,6 +152,10 @@ func (e examination) findCauseOfSilent(n Node) Cause {
 		return PoweredOff
 	case n.isInPOST() && (n.isStuckInPOST() || !n.Starting):
 		return InPOST
+	case n.BMCKey != "" && !n.Heartbeat: // a node that runs needs no BMC
+		return BMCKey
+	case len(n.OldMACs) > 0 && !n.Heartbeat:
+		return OldMAC
 	case n.Starting:
 		return Starting
 	case n.Reach == Isolated && !e.hasOutage:
@@ -202,7 +206,7 @@ func groupByCommand(cause Cause, nodes []Node) [][]Node {
 	}
 
 	size := max(len(nodes), 1)
-	if slices.Contains([]Cause{UpgradeNotBooted, StaleEtcd, Wiped, NewHardware}, cause) {
+	if slices.Contains([]Cause{UpgradeNotBooted, StaleEtcd, Wiped, NewHardware, OldMAC}, cause) {
 		size = 1
 	}
 

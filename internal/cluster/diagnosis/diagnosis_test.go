@@ -37,6 +37,9 @@ var (
 	firewalled  = node{Reach: diagnosis.Silent, Power: diagnosis.On, Heartbeat: true}
 	withoutAPID = node{Reach: diagnosis.Silent, Power: diagnosis.On, Heartbeat: true, PortClosed: true}
 
+	rekeyed = node{Reach: diagnosis.Silent, Pinned: true, BMCKey: "the BMC's key has changed"}
+	oldMAC  = node{Reach: diagnosis.Silent, Power: diagnosis.On, Starting: true, OldMACs: []string{"0c:c4:7a:00:00:01"}}
+
 	inPOST   = reporting(bmcreport.Reading{Stage: bmcreport.InPOST})
 	halted   = reporting(bmcreport.Reading{Stage: bmcreport.InPOST, Faults: []bmcreport.Fault{{Severity: bmcreport.Critical, Part: "DIMM A1"}}})
 	updating = reporting(bmcreport.Reading{Stage: bmcreport.InPOST, Update: "BIOS"})
@@ -47,6 +50,7 @@ var (
 	// states has every value of each fact that decides about a step.
 	states = []node{
 		healthy, unhealthy, off, silent, maintenance, heldAndDown, stale, inPOST, updating, atVolume, atClock, atPull, firewalled, withoutAPID,
+		rekeyed, oldMAC,
 		{},
 		{Reach: diagnosis.Silent},
 		{Reach: diagnosis.Isolated, Power: diagnosis.On},
@@ -331,6 +335,18 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 		"a control plane that has missed a restore stays off": {
 			[]node{healthy, healthy, stale, healthy},
 			answer{diagnosis.StaleEtcd, "provision install --cluster prod --node n3 --reinstall n3", nil},
+		},
+		"the BMCs of a silent site have new keys": {
+			[]node{rekeyed, rekeyed, rekeyed, {Reach: diagnosis.Isolated, BMCKey: rekeyed.BMCKey}},
+			answer{diagnosis.BMCKey, "provision inventory discover --cluster prod --node 'n[1-4]' --pin --write", nil},
+		},
+		"a pinned node has a new mainboard": {
+			[]node{healthy, {Reach: diagnosis.Silent, Hold: hold, Pinned: true, Swapped: "it has another UUID"}, healthy, healthy},
+			answer{diagnosis.NewHardware, "provision inventory discover --cluster prod --node n2 --pin --write", nil},
+		},
+		"a node with an old MAC is not awaited": {
+			[]node{healthy, oldMAC, healthy, healthy},
+			answer{diagnosis.OldMAC, "provision console n2 --cluster prod", []advice.Verb{advice.Install}},
 		},
 		"a worker is in its self-test": {
 			[]node{healthy, healthy, healthy, inPOST},

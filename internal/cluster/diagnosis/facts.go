@@ -106,6 +106,12 @@ type MachineFacts struct {
 	Install bool `json:"install,omitempty"`
 	// BMC is the address of its BMC.
 	BMC string `json:"bmc,omitempty"`
+	// Pinned means that its file has a bmc.fingerprint.
+	Pinned bool `json:"pinned,omitempty"`
+	// BMCKey says why the key of its BMC is not trusted, or is "".
+	BMCKey string `json:"bmcKey,omitempty"`
+	// OldMACs are those of the NICs that were swapped since its installation, if its machine config selects a NIC by its MAC.
+	OldMACs []string `json:"oldMACs,omitempty"`
 	// Starting means that its BMC has reported it off, and then on, within the time that a boot may take.
 	Starting bool `json:"starting,omitempty"`
 	// Heartbeat means that Kubernetes reports its Node as Ready.

@@ -66,6 +66,10 @@ func (e examination) bootFallback(n Node) advice.Step {
 }
 
 func (e examination) discover(n Node) advice.Step {
+	if n.Pinned { // a new board has a new key
+		return advice.PinKeys(e.Cluster, n.Name).Run()
+	}
+
 	return advice.Discover.Of(e.Cluster).With("--bmc", n.BMC, "--write").Run()
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/cluster/restore"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -22,6 +23,8 @@ import (
 
 func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	m := diagnosis.MachineFacts{ControlPlane: n.controlPlane, Install: n.Install, BMC: n.BMC.Address, Starting: power.isStarting()}
+	m.Pinned = n.BMC.Fingerprint != ""
+	m.BMCKey = describeUnknownKey(n.BMC, power.err)
 	m.NeverReady = n.known.Installing != nil
 	m.AwaitsEtcd = n.answers() && n.vitals.Etcd.Waiting
 	m.EmptyEtcd = m.AwaitsEtcd && n.vitals.Etcd.Phase != "" && n.vitals.Etcd.ID == ""
@@ -29,6 +32,9 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 
 	if key, agrees, why := identity.Compare([]identity.Facts{n.Facts()}, n.behindBMC); key != "" && !agrees {
 		m.Swapped = why
+	}
+	if n.silent() && !slices.Equal(n.ranWithMACs, n.MACs) {
+		m.OldMACs = n.findOldMACs(power.facts.MACs)
 	}
 	if n.silent() && len(power.report.Known) > 0 {
 		m.Report = &power.report
@@ -53,6 +59,43 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	}
 
 	return m
+}
+
+// describeUnknownKey returns "" unless an error is about a key that only needs a pin. One that the configured CA rejects needs more.
+func describeUnknownKey(b inventory.BMC, err error) string {
+	switch key, is := errors.AsType[*bmc.KeyError](err); {
+	case !is, key.Pinned == "" && b.CAFile != "":
+		return ""
+	case key.Pinned == "":
+		return "the BMC's key " + key.Presented + " is not pinned"
+	default:
+		return key.Error()
+	}
+}
+
+// findOldMACs returns the MACs that the machine had when a job or a hold last saw it, if the node's config depends on one that was
+// swapped since. present are those that it has now.
+func (n *node) findOldMACs(present []string) []string {
+	var former []string
+
+	for _, m := range append([]store.Machine{n.known.Machine}, n.known.Maybe...) {
+		if m.BMC == n.BMC.Key() && (!n.known.New || m.ID != n.known.ID) {
+			former = append(former, m.Facts.MACs...)
+		}
+	}
+
+	gone := identity.MissingMACs(former, slices.Concat(present, n.MACs)) // a file may list cards that the BMC does not
+	added := identity.MissingMACs(present, former)
+
+	named := n.ListNICsByMAC()
+	namesNewNIC := len(identity.MissingMACs(named, added)) < len(named)
+	hasBootNIC := n.record.BootMAC != "" && len(identity.MissingMACs([]string{n.record.BootMAC}, gone)) > 0
+
+	if len(added) == 0 || !namesNewNIC && (!n.ImpliesNIC() || hasBootNIC) {
+		return nil
+	}
+
+	return gone
 }
 
 var reaches = map[string]diagnosis.Reach{

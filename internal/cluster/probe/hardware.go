@@ -27,6 +27,8 @@ type hardwareCheck struct {
 
 	// asked is also set by an attempt that has failed.
 	asked time.Time
+	// unknownKey says why that attempt has not trusted the key of the BMC, or is "". pin is the fingerprint that it expected.
+	unknownKey, pin string
 }
 
 // checkHardware starts the readings that are due. On request, it repeats those with a fault, which may have been repaired.
@@ -45,9 +47,10 @@ func (p *Prober) checkHardware(ctx context.Context, onRequest bool) (answers []<
 
 		last := p.bmcs.recallHardware(n.ID())
 		lacksVolume := n.vitals.Stall.IsAtVolume()
-		isRepeated := onRequest && (len(last.Faults) > 0 || lacksVolume)
+		isRepeated := onRequest && (len(last.Faults) > 0 || lacksVolume || last.unknownKey != "")
+		isRepinned := last.unknownKey != "" && last.pin != n.BMC.Fingerprint
 		isDue := !isEarly && time.Since(last.asked) >= hardwareInterval || lacksVolume && time.Since(last.asked) >= volumeInterval
-		if !isRepeated && !isDue {
+		if !isRepeated && !isDue && !isRepinned {
 			continue
 		}
 
@@ -83,6 +86,8 @@ func (c *bmcCache) readHardware(ctx context.Context, n inventory.Node, dial dial
 
 		check := c.hardware[n.ID()]
 		check.asked = time.Now()
+		check.unknownKey = describeUnknownKey(n.BMC, err)
+		check.pin = n.BMC.Fingerprint
 		if reading.Knows(bmcreport.TopicFaults) { // silence is no repair (I14)
 			check.Reading = reading
 		}

@@ -1,12 +1,15 @@
 package probe
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/machinestatus"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -133,4 +136,41 @@ func TestABMCThatIsReachableAgainIsHeardInTheNextSweep(t *testing.T) {
 		s.sweeps(1)
 		s.is("n1", "Down/PoweredOff")
 	})
+}
+
+var changedKey = &bmc.KeyError{Pinned: "sha256/old", Presented: "sha256/new"}
+
+func TestNewBMCKeysOfRunningNodesAreWarningsWithOneCommand(t *testing.T) {
+	withHardwareChecks(t, 2, func(s *site) {
+		s.setBMCs(noFault, changedKey)
+		s.sweeps(5)
+		s.is("n0", "Healthy/")
+
+		warnings := s.clusters[0].ListBMCWarnings()
+		if len(warnings) != 2 || !strings.Contains(warnings[0].Hint, advice.PinKeys("prod", "n0", "n1").Inline()) {
+			s.t.Errorf("the warnings are %+v", warnings)
+		}
+
+		s.setBMCs(noFault, nil)
+		s.must(s.prober.SweepOnRequest(s.t.Context(), interval))
+
+		if warnings := s.clusters[0].ListBMCWarnings(); len(warnings) > 0 {
+			s.t.Errorf("the keys are trusted again, and the warnings are %+v", warnings)
+		}
+	})
+}
+
+func TestOnlyAConfigThatSelectsASwappedNICHasAnOldMAC(t *testing.T) {
+	t.Parallel()
+
+	const old, added, kept = "0c:c4:7a:00:00:01", "0c:c4:7a:10:00:01", "0c:c4:7a:00:00:02"
+
+	for nic, want := range map[string][]string{added: {old}, kept: nil, "eno1": nil} {
+		n := node{Interface: nic, MACs: []string{added, kept}}
+		n.known.Facts.MACs = []string{old, kept}
+
+		if got := n.findOldMACs(n.MACs); !slices.Equal(got, want) {
+			t.Errorf("with the interface %s, the old MACs are %v, want %v", nic, got, want)
+		}
+	}
 }

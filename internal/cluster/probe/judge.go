@@ -125,7 +125,11 @@ func (n *node) leftInMaintenance() bool {
 func (p *Prober) judge() map[string]web.NodeHealth {
 	for _, n := range p.nodes {
 		n.notePower(p.bmcs.of(n.ID()))
-		n.hardware = p.bmcs.recallHardware(n.ID()).Reading
+		check := p.bmcs.recallHardware(n.ID())
+		n.hardware, n.bmcKey = check.Reading, check.unknownKey
+		if n.answers() {
+			n.ranWithMACs = n.MACs
+		}
 	}
 	results, blind := make(map[string]web.NodeHealth, len(p.nodes)), p.blind()
 	for _, c := range p.clusters {

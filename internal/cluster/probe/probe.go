@@ -119,6 +119,10 @@ type node struct {
 	health    web.NodeHealth
 	// hardware is the last reading that knew its faults.
 	hardware bmcreport.Reading
+	// bmcKey says why the last check of its hardware has not trusted the key of its BMC, or is "".
+	bmcKey string
+	// ranWithMACs are those that its file had at its last answer. Its config fits them.
+	ranWithMACs []string
 
 	known   machines.Found
 	record  store.Node

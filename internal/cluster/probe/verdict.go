@@ -81,6 +81,7 @@ func (c *cluster) buildObservation() verdict.Observation {
 		seen.PodErrors = c.podErrors[n.Name]
 		if n.answers() { // otherwise the diagnosis has its faults
 			seen.Hardware = n.hardware
+			seen.BMCKey = n.bmcKey
 		}
 		if object := n.object(); object != nil {
 			seen.Object = &verdict.Object{Name: object.Name, Addresses: object.Addresses, Ready: object.Ready, Pressure: object.Pressure, Cordoned: object.Ours && !n.working}

@@ -1,6 +1,8 @@
 package verdict
 
 import (
+	"cmp"
+
 	"maps"
 	"slices"
 	"strings"
@@ -21,6 +23,33 @@ func (n Node) findHardwareFaults() []Finding {
 	}
 
 	return nil
+}
+
+var pinHint advice.Hint = func(s advice.Subject) string {
+	command := advice.PinKeys(s.Cluster, cmp.Or(s.Node, "NODE"))
+
+	return "only work that needs the BMC fails; " + command.Inline() + " shows the fingerprints, and takes the new key"
+}
+
+func (n Node) findUnknownKey() []Finding {
+	if n.BMCKey == "" {
+		return nil
+	}
+
+	return []Finding{find(BMCKey, n.Name, "%s", n.BMCKey)}
+}
+
+// foldUnknownKeys returns one pattern, so that one command takes all those keys.
+func (o Observation) foldUnknownKeys() string {
+	var names []string
+
+	for _, n := range o.Nodes {
+		if n.BMCKey != "" {
+			names = append(names, n.Name)
+		}
+	}
+
+	return wording.FoldNames(names)
 }
 
 // findFailedVolumes leaves those of a node that is not ready to DescribeStage.

@@ -49,6 +49,7 @@ const (
 	StorageDegraded Code = "storage-degraded"
 
 	HardwareFault Code = "hardware-fault"
+	BMCKey        Code = "bmc-key"
 	VolumeFailed  Code = "volume-failed"
 	BIOSDiffers   Code = "bios-differs"
 
@@ -98,6 +99,7 @@ var meanings = map[Code]struct {
 	Unbooted:      {Healthy, advice.Format("unless a rollout is about to reboot it, %s", DiscardHint)},
 
 	HardwareFault: {Healthy, PartsHint},
+	BMCKey:        {Healthy, pinHint},
 	VolumeFailed:  {Healthy, advice.Format("pods that use it cannot start: check its disk and its selector; %s has the details", advice.Talosctl("get", "volumestatus", "-o", "yaml"))},
 	BIOSDiffers:   {Healthy, nil},
 
@@ -204,7 +206,7 @@ func Judge(o Observation) Verdict {
 		installed[n.Name] = n.Installed
 		n.Installed = n.Installed || allReject
 		v.Findings = append(v.Findings, n.findings(o.Cluster, o.Listed, apiDown)...)
-		v.Findings = append(v.Findings, slices.Concat(n.findHardwareFaults(), n.findFailedVolumes())...)
+		v.Findings = append(v.Findings, slices.Concat(n.findHardwareFaults(), n.findUnknownKey(), n.findFailedVolumes())...)
 		if n.Object != nil && n.Object.Cordoned {
 			v.Findings = append(v.Findings, find(Cordoned, n.Name, "it is cordoned by provision").about(n.Name))
 		}
@@ -218,6 +220,9 @@ func Judge(o Observation) Verdict {
 	v.Findings = slices.Concat(v.Findings, o.WithRemedies(etcd), o.podCIDRFindings(), o.networkFindings(), o.Warnings(), o.rotationFindings())
 	for i, f := range v.Findings {
 		f.Hint = Advise(f, advice.Subject{Cluster: o.Cluster, Node: f.Node, Host: hosts[f.Node]})
+		if f.Code == BMCKey {
+			f.Hint = pinHint.For(advice.Subject{Cluster: o.Cluster, Node: o.foldUnknownKeys()})
+		}
 		if f.Code == Unreachable && !installed[f.Node] { // it may wait in maintenance mode at a leased address
 			f.Hint = "if it is not installed yet, " + advice.Plan.Of(o.Cluster).Inline() + " shows what it lacks; otherwise " + f.Hint
 		}
