@@ -82,7 +82,7 @@ func (w *world) isDone(v *views) bool { return v.isReady && len(w.listStuckTasks
 
 // takeStep does the first thing that may help, and returns false if there is none.
 func (w *world) takeStep(v *views) bool {
-	choices := []func(*views) bool{w.repeatFirst, w.mendBMC, w.mendTrouble, w.followDiagnosis, w.endPendingKeys, w.repeatLast, w.runOtherAdvice, w.improvise}
+	choices := []func(*views) bool{w.repeatFirst, w.mendBMC, w.takeNewKey, w.mendTrouble, w.followDiagnosis, w.endPendingKeys, w.repeatLast, w.runOtherAdvice, w.improvise}
 
 	for _, choice := range choices {
 		if choice(v) {
@@ -112,6 +112,15 @@ func (w *world) mendBMC(v *views) bool {
 	}
 
 	return false
+}
+
+var pinCommand = regexp.MustCompile("`(provision inventory discover [^`]+ --pin --write)`")
+
+// takeNewKey follows the error of the operator's own command. No diagnosis has that step while the node runs.
+func (w *world) takeNewKey(*views) bool {
+	commands := collectCommands(pinCommand, w.history.lastFailure)
+
+	return len(commands) > 0 && w.runNextStep(commands[0])
 }
 
 var pendingKey = regexp.MustCompile(`(?s)stored, but pending.*?\((provision [^)]+)\)`)
