@@ -43,3 +43,18 @@ func TestManyFindingsOfAFileAreCounted(t *testing.T) {
 		}
 	}
 }
+
+func TestAFileWithTooManyKeysIsRefusedAsAWhole(t *testing.T) {
+	t.Parallel()
+
+	var data strings.Builder
+	for i := range 70_000 {
+		fmt.Fprintf(&data, "k%d: x\n", i)
+	}
+
+	_, findings := load(t, tree(t, map[string]string{"c/n1.yaml": data.String()}))
+
+	if len(findings) != 1 || findings[0].Severity != inventory.Error || findings[0].Rule == inventory.RuleUnknownKey {
+		t.Errorf("want one error about the limit, got %d findings: %.300s", len(findings), fmt.Sprint(findings))
+	}
+}

@@ -27,7 +27,7 @@ type Kind struct {
 // The kinds of files.
 var (
 	// Inventory is a node file, a defaults file or a schematic.
-	Inventory = Kind{size: maxInventory, depth: maxDepth, mayBeEmpty: true}
+	Inventory = Kind{size: maxInventory, depth: maxDepth, keys: maxKeys, mayBeEmpty: true}
 	// Data is a file of dataFiles, once it has been read as a Config. Without its key, that of sops still has its keys.
 	Data = Kind{size: maxInventory, depth: maxDepth, sops: true, mayBeEmpty: true}
 	// Settings is provision.yaml.
