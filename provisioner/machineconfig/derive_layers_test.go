@@ -196,6 +196,9 @@ func TestOnlySecretsAreProtected(t *testing.T) {
   - {path: /etc/cri/conf.d/20-customization.part, op: create, content: "[plugins.\"io.containerd.cri.v1.images\"]\n  discard_unpacked_layers = false\n"}
   - {path: /var/login, op: create, content: "[a]\nuser = me\npass = hunter1\n"}
   - {path: /etc/nfsmount.conf, op: overwrite, content: "[ NFSMount_Global_Options ]\nnfsvers=4.2\n"}
+  - {path: /var/snmpd.conf, op: create, content: "community = hunterC\n"}
+  - {path: /var/agent.yaml, op: create, content: "license: hunterL\n"}
+  - {path: /var/bgp.yaml, op: create, content: "md5: hunterM\n"}
   env: {no_proxy: "localhost,10.0.0.0/8", API: hunter2}
   logging: {destinations: [{endpoint: "udp://logs.example.net:514/", format: json_lines}]}
   systemDiskEncryption: {state: {provider: luks2, keys: [{slot: 0, tpm: {}}]}}
@@ -209,13 +212,14 @@ cluster:
   apiServer: {extraArgs: {feature-gates: "ServiceAccountTokenNodeBinding=true,MutatingAdmissionPolicy=true", oidc-client-secret: hunter6}}
   scheduler: {config: {profiles: [{pluginConfig: [{name: PodTopologySpread, args: {defaultConstraints: [{topologyKey: kubernetes.io/hostname}]}}]}]}}`,
 	}, where: map[string]string{
-		"discard_unpacked": plain, "hunter1": secret, "nfsvers": "all/41-settings.yaml", "no_proxy": plain, "hunter2": secret, "logs.example": plain, "tpm": plain,
+		"discard_unpacked": secret, "hunter1": secret, "nfsvers": secret, "no_proxy": secret, "hunterC": secret, "hunterL": secret, "hunterM": secret,
+		"hunter2": secret, "logs.example": plain, "tpm": plain,
 		"wireguard": plain, "dockerhub": plain, "hunter3": secret, "hunterX": secret, "team one": plain, "renderD": plain, "hunter4": secret, "hunter5": secret,
 		"crds.yaml": plain, "feature-gates": plain, "hunter6": secret, "topologyKey": plain, "talos.example": plain,
 	}}
 	d := c.derived(t, machineconfig.Given{})
 	want := []string{
-		"cluster.apiServer.extraArgs.feature-gates", "cluster.extraManifests", "machine.certSANs", "machine.files.content", "machine.logging.destinations.endpoint",
+		"cluster.apiServer.extraArgs.feature-gates", "cluster.extraManifests", "machine.certSANs", "machine.logging.destinations.endpoint",
 		"machine.nodeAnnotations.owner", "machine.registries.mirrors.docker.io.endpoints", "machine.udev.rules",
 	}
 	if diff := cmp.Diff(want, d.Files[1].Review); diff != "" {

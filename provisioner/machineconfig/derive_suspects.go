@@ -9,7 +9,7 @@ import (
 )
 
 // A diff hides what is not known to be public. A patch is only worth keeping if it can be read, so this file makes
-// exceptions to suspect and payloads for what cannot be a credential, and adds what has the form of one.
+// exceptions to suspect for what cannot be a credential, and adds what has the form of one.
 
 // suspect finds a secret by the name of its key, by a word in a text, or as the login or query of a URL.
 var suspect = regexp.MustCompile(`(?i)secret|token|passw|passphrase|credential|bearer|wireguard|keys?("|=)|"env"|-----BEGIN|://[^"\s]*[@?]`)
@@ -29,10 +29,7 @@ var (
 	secretInPath = regexp.MustCompile(`(?i)token|passw|api-?key|[0-9a-f]{8}(-[0-9a-f]{4}){3}-`)
 	apiVersion   = regexp.MustCompile(`^v\d+(alpha|beta)\d+$`)
 
-	variable    = regexp.MustCompile(`^(?:export )?([A-Z][A-Z0-9_]*|\w+_proxy)=(.*)$`)
-	settingLine = regexp.MustCompile(`^\s*($|#|---|- |\[.*\]\s*$|[\]\[{}],?\s*$|["']?[\w./-]+["']?\s*(=|:(\s|$)))`)
-	oneURL      = regexp.MustCompile(`^\w+://\S+$`)
-	domainName  = regexp.MustCompile(`^(\*\.|\{\{ \.name \}\}\.)?([a-z0-9-]+\.)+[a-z]{2,}(:\d+)?$`)
+	domainName = regexp.MustCompile(`^(\*\.|\{\{ \.name \}\}\.)?([a-z0-9-]+\.)+[a-z]{2,}(:\d+)?$`)
 )
 
 var (
@@ -63,23 +60,16 @@ func looksSecret(p place, text string) bool {
 		return false
 	case isCredentialKey(key) && !duration.MatchString(text) && (key != "key" || !p.passes(selectors)), hasCredential(p, text):
 		return true
-	case isOpaque(p) && !slices.Contains(describing, key):
-		return !isSettings(key, text)
 	}
-	return false
+	return isOpaque(p) && !slices.Contains(describing, p.last())
 }
 
 func isCredentialKey(key string) bool {
 	return (suspect.MatchString(key+`"`) || loginKey.MatchString(key)) && !publicKey.MatchString(key)
 }
 
-// isOpaque reports whether a place has content that Talos only passes on. The keys of a pod have a meaning.
-func isOpaque(p place) bool {
-	return p.passes([]string{"secrets", "credentials"}) ||
-		slices.ContainsFunc(payloads, func(name string) bool {
-			return name != "pod" && name != "pods" && (name == p.kind || slices.Contains(p.path, name))
-		})
-}
+// isOpaque reports whether a place has content that Talos only passes on. No list of words could tell its secrets.
+func isOpaque(p place) bool { return isPayload(p) || p.passes([]string{"secrets", "credentials"}) }
 
 func isFreeText(text string) bool {
 	return strings.ContainsFunc(text, unicode.IsSpace) || strings.Contains(text, "=") || strings.HasPrefix(text, "-")
@@ -121,24 +111,6 @@ func looksRandom(word string) bool {
 		last = r
 	}
 	return len(word) >= shortest && changes*lettersPerChange >= len(word)
-}
-
-// isSettings reports whether an opaque text has only lines such as `key = value`, whose keys have been judged. A bare word may
-// be a password, and so may the value of a variable.
-func isSettings(key, text string) bool {
-	for line := range strings.SplitSeq(text, "\n") {
-		name, value := key, line
-		if m := variable.FindStringSubmatch(line); m != nil {
-			name, value = m[1], m[2]
-		} else if settingLine.MatchString(line) && !strings.HasSuffix(line, "=") { // base64 ends so
-			continue
-		}
-		known := strings.EqualFold(name, "no_proxy") || name == "TZ" || quantity.MatchString(value) && name != "content" || isInternalAddress(value) || oneURL.MatchString(value)
-		if !known || isCredentialKey(name) {
-			return false
-		}
-	}
-	return true
 }
 
 // needsReview is true for URLs, domains and free text.
