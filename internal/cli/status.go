@@ -259,7 +259,8 @@ func (a *app) tellWarnings(ctx context.Context, remote *web.Client) {
 	}
 	for _, check := range health.Checks {
 		isInCondition := !a.printsData() && rollout.IsWaitingCheck(check.Name)
-		if !check.Warns || isInCondition {
+		hasNoState := check.Name == web.StateCheck && !check.OK
+		if !check.Warns && !hasNoState || isInCondition {
 			continue
 		}
 		if _, told := a.warned.LoadOrStore(check.What, true); !told {

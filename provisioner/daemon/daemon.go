@@ -168,7 +168,36 @@ func (d *Daemon) Run(ctx context.Context, src Source) error {
 	group.Go(func() error { return src.Run(ctx) })
 	group.Go(func() error { return d.campaign(ctx) })
 	group.Go(func() error { return d.pruneEvents(ctx) })
+	group.Go(func() error { return d.recoverState(ctx) })
 	return group.Wait()
+}
+
+// recoverState notices when the state can be written again, because an idle daemon has nothing else to write.
+func (d *Daemon) recoverState(ctx context.Context) error {
+	const interval = 2 * time.Second
+
+	hasComplained := false
+
+	for clock.Sleep(ctx, interval) == nil {
+		cause := d.opts.Store.Writable()
+		if cause == nil {
+			continue
+		}
+
+		switch err := d.opts.Store.Recover(); {
+		case err == nil:
+			hasComplained = false
+
+			d.opts.Log.Info("the state can be written again")
+			d.events.wakeReaders()
+		case !hasComplained:
+			hasComplained = true
+
+			d.opts.Log.Error("no job can start", "error", cause)
+		}
+	}
+
+	return nil
 }
 
 func (d *Daemon) pruneEvents(ctx context.Context) error {

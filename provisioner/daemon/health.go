@@ -68,8 +68,10 @@ func (d *Daemon) Health(context.Context) []web.Check {
 	if !leads {
 		site.What = standby
 	}
-	state := web.Check{Name: "state", OK: true, What: "the state store is reachable"}
+	state := web.Check{Name: web.StateCheck, OK: true, What: "the state store is reachable"}
 	if err := d.opts.Store.Alive(); err != nil {
+		state.OK, state.What = false, err.Error()
+	} else if err := d.opts.Store.Writable(); err != nil {
 		state.OK, state.What = false, err.Error()
 	}
 	inventory := web.Check{Name: "inventory", OK: true, What: "the latest inventory is in use"}

@@ -33,7 +33,7 @@ func (d *Daemon) Collector() prometheus.Collector {
 		backups:   newBackupMetrics(desc),
 		verdicts:  newVerdictMetrics(desc),
 		leads:     desc("site_leader", "Whether this daemon leads its site (1) or is on standby (0).", "site"),
-		alive:     desc("state_reachable", "Whether the state store is reachable."),
+		alive:     desc("state_reachable", "Whether the state store is reachable, and can be written."),
 		refused:   desc("inventory_refused", "Whether the latest inventory was refused (1), so that the last good one stays in use."),
 		findings:  desc("inventory_findings", "Findings of the latest inventory, by severity.", "severity"),
 		install:   desc("inventory_install_nodes", "Nodes of the inventory in use that are marked install: true.", "cluster"),
@@ -85,7 +85,7 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 	}
 	gauge(m.leads, truth(leads), m.d.opts.Site)
 	alive := m.d.opts.Store.Alive() == nil
-	gauge(m.alive, truth(alive))
+	gauge(m.alive, truth(alive && m.d.opts.Store.Writable() == nil))
 	gauge(m.runs, float64(len(runs)))
 	for key, count := range jobs {
 		gauge(m.jobs, float64(count), key[0], key[1])

@@ -138,7 +138,7 @@ const sweepSlack = 30 * time.Second
 
 // tellHealth is tell for an event that is no step of a job.
 func (pr *prober) tellHealth(e store.Event) error {
-	if err := pr.opts.Store.Tell(e); err != nil {
+	if err := pr.opts.Store.TellOrKeep(e); err != nil {
 		return err
 	}
 	pr.opts.Log.Warn("health changed", "of", e.Subject(), "health", e.Health, "reason", e.Error)

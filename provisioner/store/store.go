@@ -45,6 +45,9 @@ type Store struct {
 	path string
 	// suspensions are those of the last read. A daemon polls them, and each one lists all machines of its cluster.
 	suspensions atomic.Pointer[[]decodedSuspension]
+	// writeFailure is the error of the last commit that has failed, until Recover clears it.
+	writeFailure atomic.Pointer[error]
+	unstored     unstoredEvents
 }
 
 // Open opens the state file at path. If there is none, it creates the file and its folder. It
@@ -78,7 +81,9 @@ func openPath(path string, o Options) (*Store, error) {
 
 func newStore(db database, path string, o Options) (*Store, error) {
 	if !o.ReadOnly {
-		return &Store{db: db, path: path}, nil
+		s := &Store{path: path}
+		s.db = watchedDB{db, &s.writeFailure}
+		return s, nil
 	}
 	migrated, err := asMigrated(db)
 	if err != nil {

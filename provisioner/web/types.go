@@ -151,6 +151,9 @@ type Refusal struct {
 	Findings []inventory.Finding `json:"findings,omitempty"`
 }
 
+// StateCheck is the name of the Check that fails if the state cannot be reached or written.
+const StateCheck = "state"
+
 // Check is the result of one health check.
 type Check struct {
 	Name string `json:"name"`

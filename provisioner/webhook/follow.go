@@ -19,9 +19,13 @@ type follower struct {
 	to     *target
 	log    *slog.Logger
 
-	place  *place // nil before it is read, and while this controller does not lead
-	saved  uint64 // place.Seq in the store
-	sentAt time.Time
+	place *place // nil before it is read, and while this controller does not lead
+	saved uint64 // place.Seq in the store
+	// unsaved means that the last write of the place has failed.
+	unsaved bool
+	sentAt  time.Time
+	// sentEarly has the events that were sent before the store could write them.
+	sentEarly map[string]bool
 	// complained means that a store that cannot be read was reported already.
 	complained bool
 }
@@ -89,6 +93,9 @@ func (f *follower) look(ctx context.Context) error {
 	if err := f.tellEvents(ctx); err != nil {
 		return err
 	}
+	if err := f.tellUnstored(ctx); err != nil {
+		return err
+	}
 	return f.tellRuns(ctx, runs)
 }
 
@@ -127,9 +134,15 @@ func (f *follower) save() error {
 	if err != nil {
 		return fmt.Errorf("write the cursor of the webhook %s: %w", f.to.name, err)
 	}
-	if err := f.sender.opts.Store.SetMarks(map[string]string{f.markName(): string(raw)}); err != nil {
+	// A full disk must not hold messages up. A restart would then send some again, with the same id.
+	if err := f.sender.opts.Store.SetMarks(map[string]string{f.markName(): string(raw)}); err != nil && f.sender.opts.Store.Writable() == nil {
 		return err
+	} else if err != nil {
+		f.unsaved = true
+
+		return nil
 	}
+	f.unsaved = false
 	f.saved = f.place.Seq
 	return nil
 }
@@ -149,7 +162,7 @@ func (f *follower) tellEvents(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return false
 		}
-		if f.to.wants(e) {
+		if f.to.wants(e) && !f.sentEarly[identify(e)] {
 			mine, err := ours()
 			if err != nil {
 				failed = err
@@ -173,11 +186,51 @@ func (f *follower) tellEvents(ctx context.Context) error {
 		return f.tell(ctx, batch, func(p *place) { p.Seq = seen })
 	}
 	f.place.Seq = seen
-	if f.place.Seq-f.saved >= saveAfter {
+	if f.unsaved || f.place.Seq-f.saved >= saveAfter {
 		return f.save()
 	}
 	return nil
 }
+
+// tellUnstored sends the events that wait for the store. They are this site's, because this controller has made them.
+func (f *follower) tellUnstored(ctx context.Context) error {
+	var batch []item
+
+	send := func() error {
+		if err := f.deliver(ctx, batch); err != nil {
+			return err
+		}
+
+		for _, sent := range batch {
+			f.sentEarly[identify(sent.event.Event)] = true
+		}
+
+		batch = nil
+
+		return nil
+	}
+
+	for _, e := range f.sender.opts.Store.Unstored() {
+		if f.to.wants(e) && !f.sentEarly[identify(e)] {
+			batch = append(batch, item{event: &Event{Event: e}})
+		}
+
+		if f.full(batch) {
+			if err := send(); err != nil {
+				return err
+			}
+		}
+	}
+
+	if len(batch) == 0 {
+		return nil
+	}
+
+	return send()
+}
+
+// identify returns what is the same for an event before and after it has got its number.
+func identify(e store.Event) string { return item{event: &Event{Event: e}}.id() }
 
 // full reports whether to send a batch. A chat gets several items at once.
 func (f *follower) full(batch []item) bool {

@@ -21,6 +21,9 @@ import (
 // Store is the part of the state store that this package needs. *store.Store implements it.
 type Store interface {
 	EventsAfter(after uint64, visit func(seq uint64, e store.Event) bool) error
+	// Unstored returns the events that the store could not write yet.
+	Unstored() []store.Event
+	Writable() error
 	LastEvent() (uint64, error)
 	Runs() ([]store.Run, error)
 	Status(cluster string) ([]store.Node, error)
@@ -107,7 +110,7 @@ func New(o Options) (*Sender, error) {
 			return nil, fmt.Errorf("set up the webhook %s: another one has the name %q: give each a name", r.label(i), to.name)
 		}
 		names[to.name] = true
-		s.followers = append(s.followers, &follower{sender: s, to: to, log: o.Log.With("webhook", to.name)})
+		s.followers = append(s.followers, &follower{sender: s, to: to, sentEarly: map[string]bool{}, log: o.Log.With("webhook", to.name)})
 	}
 	return s, nil
 }

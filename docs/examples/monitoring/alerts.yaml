@@ -37,8 +37,8 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: '{{ $labels.instance }} cannot reach its state'
-      description: 'The daemon starts no new work, and resumes automatically when etcd responds again. Check `etcdctl endpoint status` and the network to etcd.'
+      summary: '{{ $labels.instance }} cannot reach or write its state'
+      description: 'The daemon starts no new work, and resumes automatically when the state works again. `provision status` names the cause. Free up space on a full disk; for etcd, check `etcdctl endpoint status` and the network.'
       runbook_url: https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionstateunreachable
   - alert: ProvisionAdminCertificateExpires
     expr: provision_admin_certificate_expiry_timestamp_seconds - time() < 30 * 86400

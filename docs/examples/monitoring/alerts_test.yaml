@@ -228,8 +228,8 @@ tests:
         job: 'provision'
         severity: 'critical'
       exp_annotations:
-        summary: '10.0.0.10:9090 cannot reach its state'
-        description: 'The daemon starts no new work, and resumes automatically when etcd responds again. Check `etcdctl endpoint status` and the network to etcd.'
+        summary: '10.0.0.10:9090 cannot reach or write its state'
+        description: 'The daemon starts no new work, and resumes automatically when the state works again. `provision status` names the cause. Free up space on a full disk; for etcd, check `etcdctl endpoint status` and the network.'
         runbook_url: 'https://github.com/talos-provision/provision/blob/main/docs/reference/alerts.md#provisionstateunreachable'
 - name: a state that is reached
   interval: 1m

@@ -1,0 +1,132 @@
+package store
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+)
+
+// watchedDB remembers that a commit has failed, as on a full disk. Reads still work then, so nothing else would show it.
+type watchedDB struct {
+	database
+
+	failure *atomic.Pointer[error]
+}
+
+func (w watchedDB) update(work func(writer) error) error { return w.watch(w.database.update, work) }
+
+func (w watchedDB) batch(work func(writer) error) error { return w.watch(w.database.batch, work) }
+
+func (w watchedDB) watch(commit func(func(writer) error) error, work func(writer) error) error {
+	var hasWorked atomic.Bool
+
+	err := commit(func(tx writer) error {
+		err := work(tx)
+		hasWorked.Store(err == nil)
+
+		return err
+	})
+
+	if err != nil && hasWorked.Load() && !errors.Is(err, ErrFenced) && w.alive() == nil {
+		w.failure.Store(&err)
+	}
+
+	return err
+}
+
+// Writable returns why the state cannot be written, from a failed write until Recover has succeeded. It writes nothing.
+func (s *Store) Writable() error {
+	failure := s.writeFailure.Load()
+	if failure == nil {
+		return nil
+	}
+
+	return fmt.Errorf("the state %s cannot be written: %w; %s", s.path, *failure, advice(s.path, *failure, "check its storage"))
+}
+
+// unstoredEvents wait in memory until the state can be written again.
+type unstoredEvents struct {
+	mutex  sync.Mutex
+	events []Event
+}
+
+// maxUnstored is more than two events for each node of a large fleet.
+const maxUnstored = 20_000
+
+// TellOrKeep is like Tell for news that must reach the webhooks even if the state cannot be written. It then keeps the
+// event for Unstored and Recover.
+func (s *Store) TellOrKeep(e Event) error {
+	s.unstored.mutex.Lock()
+	defer s.unstored.mutex.Unlock()
+
+	if len(s.unstored.events) == 0 {
+		if err := s.Tell(e); err == nil || s.Writable() == nil {
+			return err
+		}
+	}
+
+	if len(s.unstored.events) >= maxUnstored {
+		return fmt.Errorf("%d events already wait for the state %s", maxUnstored, s.path)
+	}
+
+	s.unstored.events = append(s.unstored.events, e)
+
+	return nil
+}
+
+// Unstored returns the events that wait, the oldest first.
+func (s *Store) Unstored() []Event {
+	s.unstored.mutex.Lock()
+	defer s.unstored.mutex.Unlock()
+
+	return slices.Clone(s.unstored.events)
+}
+
+// Recover tries a state again after a failed write, and stores the events that wait.
+func (s *Store) Recover() error {
+	s.unstored.mutex.Lock()
+	defer s.unstored.mutex.Unlock()
+
+	failure := s.writeFailure.Load()
+	if failure == nil {
+		return nil
+	}
+
+	if err := s.tryLargeWrite(); err != nil {
+		return err
+	}
+
+	for len(s.unstored.events) > 0 {
+		if err := s.Tell(s.unstored.events[0]); err != nil {
+			return err
+		}
+
+		s.unstored.events = s.unstored.events[1:]
+	}
+
+	s.writeFailure.CompareAndSwap(failure, nil)
+
+	return nil
+}
+
+// tryLargeWrite needs new pages. On a full disk, a small write succeeds whenever it finds some that the file has freed.
+func (s *Store) tryLargeWrite() error {
+	const size = 256 << 10
+
+	key := []byte("write-check:") // no cluster has a colon in its name
+
+	filler, err := json.Marshal(strings.Repeat(".", size))
+	if err != nil {
+		return err
+	}
+
+	if err := s.db.update(func(tx writer) error { return tx.put(bucketMarks, key, filler) }); err != nil {
+		return err
+	}
+
+	return s.db.update(func(tx writer) error { return tx.del(bucketMarks, key) })
+}
