@@ -84,7 +84,6 @@ func TestI9AllSecretsOfARealAPIServerAreRotatedAndNoneIsShown(t *testing.T) {
 	}
 
 	done := s.rotate(exitDone)
-	done.says(t, exitDone, "delete the recovery copy /")
 	if strings.Contains(done.out+done.err, "keys is not verified") {
 		t.Errorf("the secrets that each pass checks are called unverified:\n%s%s", done.out, done.err)
 	}

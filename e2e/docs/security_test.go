@@ -97,7 +97,7 @@ var proofs = map[string][]string{
 	},
 	"Its plan":                 {"TestI9AProposalLearnsNothingAboutSecretData", "TestI9ThePlanOfACommitQuotesNoNodeAndNoCheck"},
 	"File errors":              {"TestI9NoFindingQuotesAFileThatWasNamedByMistake", "TestI9AnErrorHasNoSecretData", "TestI9AnUnknownKeyOfASecretPatchIsOnlyNamedIfTheRepositoryShowsIt"},
-	"Recovery copies":          {"TestI25EveryStageSurvivesTheLossOfTheWorkingTree"},
+	"Recovery copies":          {"TestI25EveryStageSurvivesTheLossOfTheWorkingTree", "TestI25NewSecretsSurviveGitCleanAndTheLossOfTheCheckout"},
 	"Rejections":               {"TestI9ARejectedSecretIsInNoOutputAndNotInTheState", "TestI9ARejectionHasObjectFieldAndReasonButNoValue"},
 	"Checks":                   {"TestSecretsAreRefusedHoweverTheirVersionIsWritten"},
 	"A kubeconfig from a node": {"TestAKubeconfigFromANodeNamesNoProgramAndNoFile"},

@@ -233,5 +233,6 @@ func printAdoption(w io.Writer, p *adopt.Plan, dryRun bool) error {
 	for _, note := range p.Notes {
 		say(w, "%s\n", note)
 	}
+	printRecoveryCopy(w, p.RecoveryCopy)
 	return cmp.Or(err, tell(w, "%s\n", next))
 }

@@ -159,10 +159,13 @@ func (s *session) initConfigs(ctx context.Context, name string, f clusterInitFla
 	} else if err != nil {
 		return err
 	}
+	result := newInitResult(s.config.Inventory, configs, cluster, files.Names())
+	if result.RecoveryCopy, err = configs.KeepWholeCopies(ctx, set, s.config.Inventory); err != nil {
+		return withWriteStatus(err)
+	}
 	if err := set.Write(ctx, configs.Dir); err != nil {
 		return err
 	}
-	result := newInitResult(s.config.Inventory, configs, cluster, files.Names())
 	if s.asJSON {
 		return s.printJSON(result)
 	}

@@ -30,7 +30,10 @@ func (s *session) writeInputs(ctx context.Context, c *clusterAnswers, cluster ma
 		return result, err
 	}
 	result = newInitResult(s.config.Inventory, c.inputs.Configs, cluster, written)
-	result.KubernetesVersion, result.Inventory, result.plainKeys = files.KubernetesVersion, c.inputs.References(result.defaults), c.inputs.PlainBundle()
+	result.KubernetesVersion, result.Inventory = files.KubernetesVersion, c.inputs.References(result.defaults)
+	if result.RecoveryCopy, err = c.inputs.KeepCopy(ctx, set, cluster, files); err != nil {
+		return result, withWriteStatus(err)
+	}
 	result.InventoryFiles, err = s.writeWithInventory(ctx, set, changes)
 	return result, err
 }
@@ -54,6 +57,9 @@ func (s *session) writeWholeConfigs(ctx context.Context, c *clusterAnswers, clus
 		return result, err
 	}
 	result = newInitResult(s.config.Inventory, configs, cluster, written)
+	if result.RecoveryCopy, err = configs.KeepWholeCopies(ctx, set, s.config.Inventory); err != nil {
+		return result, withWriteStatus(err)
+	}
 	result.InventoryFiles, err = s.writeWithInventory(ctx, set, changes)
 	return result, err
 }

@@ -29,10 +29,11 @@ type initResult struct {
 	Inventory         layout.References `json:"inventory"`
 	// InventoryFiles are the files that were changed, relative to the inventory.
 	InventoryFiles []string `json:"inventoryFiles,omitempty"`
+	// RecoveryCopy is the directory with a copy of the secrets, outside of the working tree.
+	RecoveryCopy string `json:"recoveryCopy,omitempty"`
 
-	from      machineconfig.Cluster
-	plainKeys bool   // the keys are in a file of Dir that git ignores
-	defaults  string // the path of the cluster's _defaults.yaml
+	from     machineconfig.Cluster
+	defaults string // the path of the cluster's _defaults.yaml
 	// talosconfigFails means that a warning has said how to replace the talosconfig.
 	talosconfigFails bool
 }
@@ -42,7 +43,7 @@ func newInitResult(inventoryDir string, configs *layout.Configs, from machinecon
 	return initResult{
 		Cluster: from.Name, Dir: configs.Dir, Files: append([]string{}, written...), TalosVersion: from.TalosVersion,
 		KubernetesVersion: configs.From.KubernetesVersion, Image: from.Image(), Endpoint: from.Endpoint,
-		Inventory: layout.ReferencesIn(defaults, configs.Dir), from: from, defaults: defaults, plainKeys: from.Secrets == "",
+		Inventory: layout.ReferencesIn(defaults, configs.Dir), from: from, defaults: defaults,
 	}
 }
 
@@ -62,9 +63,7 @@ func (r initResult) printFiles(w io.Writer) {
 		say(w, "All files are up to date.\n")
 	}
 	say(w, "\nTalos %s with Kubernetes %s, installed from %s\n", r.TalosVersion, r.KubernetesVersion, r.Image)
-	if r.plainKeys {
-		say(w, "\n%s controls the cluster: whoever has it owns every node, and without it you cannot add nodes.\nGit ignores it and the other files with keys, so keep an encrypted copy elsewhere.\n", machineconfig.SecretsFile)
-	}
+	printRecoveryCopy(w, r.RecoveryCopy)
 }
 
 // printInstructions says what the inventory needs, if the command has left it alone.

@@ -255,7 +255,6 @@ func (j *rotationJob) report() error {
 		done = "removed"
 	}
 	say(j.s.errOut, "\n%s %s of %s: %s\n", done, strings.Join(j.planned.names(), ", "), j.flags.Cluster, adviseSharing(j.file.Path, j.planned.Storage))
-	say(j.s.errOut, "After that, delete the recovery copy %s, which has the same secrets.\n", j.planned.Storage.Copy)
 	if pods := j.planned.TalosconfigPods; len(pods) > 0 {
 		say(j.s.errOut, "Restart these pods, unless they reload their talosconfig: %s\n", strings.Join(pods, ", "))
 	}

@@ -67,9 +67,11 @@ func adviseSharing(bundle string, s bundlefile.Storage) string {
 
 // refuseOutdatedBundle keeps a rotation from going on at a stage that the nodes have left.
 func (s *session) refuseOutdatedBundle() error {
-	if outdated := bundlefile.FindOutdated(s.config.Inventory, s.selected); len(outdated) > 0 {
-		o := outdated[0]
-		return &statusError{exitRefused, fmt.Sprintf("%s is older than its recovery copy: pull, or run `%s`; then run this command again", rootForReports(o.Bundle), o.RestoreCommand())}
+	for _, o := range bundlefile.FindOutdated(s.config.Inventory, s.selected) {
+		if !o.Replaced {
+			continue
+		}
+		return &statusError{exitRefused, fmt.Sprintf("%s is older than its recovery copy: pull, or run `%s`; then run this command again", rootForReports(o.Files[0].Path), o.RestoreCommand())}
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"io"
+	"os"
 	"strings"
 	"testing"
 
@@ -9,6 +10,8 @@ import (
 )
 
 const repositoryRoot = "../.."
+
+func TestMain(m *testing.M) { os.Exit(clitest.RunWithOwnStateHome(m)) }
 
 var (
 	writeFile = clitest.WriteFile

@@ -20,6 +20,7 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/cmd/provision/shown"
 	"github.com/talos-provision/provision/internal/safety/isolation"
+	"github.com/talos-provision/provision/internal/setup/bundlefile"
 	"github.com/talos-provision/provision/internal/setup/sops"
 )
 
@@ -93,6 +94,8 @@ type app struct {
 	commit atomic.Pointer[daemonCommit]
 	// cloneIsStale means that the operator's files lack a commit that the daemon has.
 	cloneIsStale atomic.Bool
+	// lostSecrets are the missing files that have a recovery copy. It is nil until the inventory has been read.
+	lostSecrets atomic.Pointer[[]bundlefile.Outdated]
 	// epilogue prints the last lines of a command that fails, after its error. It may be nil.
 	epilogue func()
 	// completing is set if a shell asks for completions.
@@ -178,6 +181,7 @@ func Run(ctx context.Context, args []string, caller Caller) int {
 	root := rootCommand(a)
 	root.SetArgs(args)
 	defer a.restoreOwners()
+	defer a.adviseOnLostSecrets()
 	defer a.adviseTalosconfig()
 	return a.finish(root.ExecuteContext(ctx))
 }
@@ -233,6 +237,7 @@ Exit status: 0 done; 1 a node failed; 2 usage, configuration or inventory error;
 			a.stdout.noteCommand(pathBelow(c))
 			a.resolveDaemonConfig()
 			a.placeAdvice(c)
+			a.keepReadOutOfGit(c.Context(), credentialsOfCall(c))
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {

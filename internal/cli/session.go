@@ -42,6 +42,7 @@ func (a *app) open() (*session, error) {
 	for _, file := range s.config.SecretFiles() {
 		a.warnOfMode(file)
 	}
+	a.keepReadOutOfGit(context.Background(), s.config.SecretFiles())
 	return s, nil
 }
 

@@ -128,8 +128,11 @@ func (s *session) convert(ctx context.Context, e *encryption, cluster string, un
 	if err := e.Convert(ctx, s.config.Inventory, s.tree.Nodes, cluster, unnamed...); err != nil || !exists(s.config.Inventory) {
 		return err
 	}
-	s.tree, _, err = s.readInventory(s.config)
-	return err
+	if s.tree, _, err = s.readInventory(s.config); err != nil {
+		return err
+	}
+	s.compareRecoveryCopies(ctx, s.config.Inventory, s.tree.Nodes) // they must not stay in plain text
+	return nil
 }
 
 // clusterEncryption decides how cluster init writes a new bundle. With --sops, it converts the secrets that the cluster has.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/setup/bundlefile"
 	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/gitignore"
 	"github.com/talos-provision/provision/internal/setup/protection"
@@ -34,17 +33,12 @@ func (a *app) warnOfWorkingTree(ctx context.Context, dir string, nodes []invento
 	if fileset.IsUnfinished(dir) {
 		say(a.errOut, "warning: `cluster init`, `cluster adopt` or `config migrate` has not written all of its files: run it again before you commit\n")
 	}
-	if a.flags.noExec { // the comparison may run sops
+	// The comparison may run sops, and a daemon's checkout is not the operator's to change.
+	if a.flags.noExec || a.commit.Load() != nil {
 		return
 	}
-	for _, o := range bundlefile.FindOutdated(dir, nodes) {
-		say(a.errOut, "warning: a rotation on this host has stored newer secrets of %s than %s has. Pull them, or restore the recovery copy with `%s`. "+
-			"Delete that copy only if no node has its keys.\n", o.Cluster, rootForReports(o.Bundle), o.RestoreCommand())
-		content, _ := fileset.Read(o.Copy) // one that cannot be read counts as plain text
-		if protection.Of(ctx, o.Bundle, content).Check(ctx, o.Bundle) != nil {
-			say(a.errOut, "warning: that copy is not encrypted, and git does not ignore %s: keep it out of your next commit\n", rootForReports(o.Bundle))
-		}
-	}
+	a.keepReadOutOfGit(ctx, credentialsOfNodes(dir, nodes))
+	a.compareRecoveryCopies(ctx, dir, nodes)
 }
 
 // withWriteStatus gives the error of a write its exit status.

@@ -67,6 +67,9 @@ func (s Source) Secrets(n inventory.Node) (*Secrets, error) {
 	return &Secrets{&held{}, bundle}, nil
 }
 
+// Keys returns the content of the bundle.
+func (s *Secrets) Keys() *rotation.Bundle { return s.bundle }
+
 // Encrypted reports whether ReadSecrets had to decrypt the bundle.
 func (s *Secrets) Encrypted() bool { return input.Encrypted(s.file.content[SecretsFile]) }
 

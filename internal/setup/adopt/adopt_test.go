@@ -9,6 +9,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
+
+	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/provisioner/discovery"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -92,6 +95,7 @@ func TestEveryMemberIsReadAtItsOwnAddressOrTheAdoptionIsRefused(t *testing.T) {
 }
 
 func TestAFileInTheWayIsKeptAndAllOthersAreTakenBack(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	dir := t.TempDir()
 	for _, name := range []string{"edited.yaml", "late.yaml"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte("mine"), 0o644); err != nil {
@@ -100,7 +104,8 @@ func TestAFileInTheWayIsKeptAndAllOthersAreTakenBack(t *testing.T) {
 	}
 	configs := filepath.Join(dir, "configs", "prod")
 	p := Plan{
-		options: Options{Inventory: dir, Configs: configs},
+		keys:    &rotation.Bundle{Bundle: secrets.Bundle{Cluster: &secrets.Cluster{ID: "id"}}},
+		options: Options{Inventory: dir, Configs: configs, Secrets: "their-secrets.yaml"},
 		Files:   []File{{Path: filepath.Join(configs, "all", "secrets.yaml"), Protection: protection.Ignored, data: []byte("secret")}},
 		changes: []discovery.Change{{File: "edited.yaml", Before: []byte("mine"), After: []byte("new")}, {File: "prod/new.yaml", After: []byte("new")}, {File: "late.yaml", After: []byte("new")}},
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/discovery"
@@ -45,6 +46,8 @@ type Plan struct {
 	Overrides []Override `json:"overrides,omitempty"`
 	// Notes are sentences about what a person should know or do.
 	Notes []string `json:"notes,omitempty"`
+	// RecoveryCopy is the directory with a copy of the secrets, outside of the working tree. Write sets it.
+	RecoveryCopy string `json:"recoveryCopy,omitempty"`
 	// Findings are those of validation. They are also set if the plan is refused because of them.
 	Findings inventory.Findings `json:"-"`
 	// Adopted are the nodes for the state.
@@ -52,6 +55,7 @@ type Plan struct {
 
 	options Options
 	changes []discovery.Change
+	keys    *rotation.Bundle
 }
 
 // Node is a member as the inventory is going to have it.
@@ -108,7 +112,9 @@ func (c *Cluster) Plan(ctx context.Context, o Options) (*Plan, error) {
 	}
 	p.Endpoint, p.VersionContract = derived.Nodes[0].Node.ClusterEndpoint, derived.Nodes[0].Node.VersionContract
 	if o.Secrets != "" {
-		derived.Files = derived.Files[1:]
+		p.keys, derived.Files = given.Secrets.Keys(), derived.Files[1:]
+	} else if p.keys, err = rotation.Parse(derived.Files[0].Data); err != nil {
+		return p, err
 	}
 	if err := p.protect(ctx, derived.Files); err != nil {
 		return p, err

@@ -44,7 +44,7 @@ func (p *Plan) protect(ctx context.Context, files []machineconfig.DerivedFile) e
 		if rules.File != "" {
 			why = fmt.Sprintf("%s has no rule for them", rules.File)
 		}
-		p.note("Git ignores the unencrypted files with secrets, because %s. The configs need all of them, so keep an encrypted copy elsewhere.", why)
+		p.note("Git ignores the unencrypted files with secrets, because %s. Each clone needs all of them.", why)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/talos-provision/provision/internal/setup/bundlefile"
 	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/layout"
 	"github.com/talos-provision/provision/internal/setup/protection"
@@ -26,7 +27,24 @@ func checkUnused(o Options) error {
 }
 
 // Write writes all files, or none.
-func (p *Plan) Write(ctx context.Context) error { return p.fileSet().Write(ctx, p.options.Inventory) }
+func (p *Plan) Write(ctx context.Context) (err error) {
+	set := p.fileSet()
+	secrets := bundlefile.New{Cluster: p.Cluster, Inventory: p.options.Inventory, Endpoint: p.Endpoint, Keys: p.keys}
+
+	for _, f := range set.Files() {
+		if p.options.Secrets == "" && f.Path == p.Files[0].Path {
+			secrets.Bundle = f
+		} else {
+			secrets.Others = append(secrets.Others, f)
+		}
+	}
+
+	if p.RecoveryCopy, err = secrets.Keep(ctx); err != nil {
+		return err
+	}
+
+	return set.Write(ctx, p.options.Inventory)
+}
 
 // fileSet has the inventory last, so that it never names a missing file.
 func (p *Plan) fileSet() *fileset.Set {

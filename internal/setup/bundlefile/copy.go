@@ -6,9 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,17 +14,13 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
-	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/setup/checkout"
 	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/sops"
 	"github.com/talos-provision/provision/internal/util/owner"
-	"github.com/talos-provision/provision/internal/util/wording"
-	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
-// A recovery copy outlives `git checkout` and `git clean`. Each cluster has a directory with one copy for each rotation, so that
+// A recovery copy outlives `git checkout` and `git clean`. Each cluster has a directory with one copy for each set of keys, so that
 // a rotation from an outdated clone never overwrites the keys of another.
 
 const (
@@ -43,6 +37,18 @@ type index struct {
 	Latest   string   `json:"latest"`
 	Stage    string   `json:"stage"`
 	Replaced []string `json:"replaced"`
+	// Inventory is the folder that the copies were made for. Endpoint recognises a clone of it, if there was no commit yet.
+	Inventory string `json:"inventory,omitempty"`
+	Endpoint  string `json:"endpoint,omitempty"`
+	// Others are the cluster's other files with secrets, relative to Inventory.
+	Others []string `json:"others,omitempty"`
+}
+
+// hasReplaced reports whether a rotation by this user has left the keys of a bundle behind.
+func (i index) hasReplaced(b *rotation.Bundle) bool {
+	stage := digestStage(b)
+
+	return stage != i.Stage && slices.Contains(i.Replaced, stage)
 }
 
 // digestStage identifies what the nodes get from a bundle, however its file is written or encrypted.
@@ -76,12 +82,65 @@ func (f *File) HasSecondCopy() bool {
 	return isHomeLasting || checkout.IsPushed(f.Path, f.stored)
 }
 
+// copies is the directory with the recovery copies of one cluster.
+type copies struct {
+	dir string
+	index
+}
+
+// digestID tells clusters apart, because other sites may have one of the same name.
+func digestID(b *rotation.Bundle) string { return digestOf([]byte(b.Cluster.ID))[:8] }
+
+// openCopies returns the copies of a cluster whose files are in a folder. There may be none yet.
+func openCopies(cluster, folder string, keys *rotation.Bundle) (*copies, error) {
+	root := copiesRoot()
+	top := checkout.Top(folder)
+	if !filepath.IsAbs(root) || top != "" && checkout.Top(root) == top {
+		return nil, fmt.Errorf("the new keys need a recovery copy, and %s is no safe place for it: %s", root, copyHint)
+	}
+
+	dir := filepath.Join(root, cluster, digestID(keys))
+
+	return &copies{dir, readIndex(dir)}, nil
+}
+
+func (c *copies) path(name string) string { return filepath.Join(c.dir, name) }
+
+// save writes some copies by their names, and then the index that refers to them.
+func (c *copies) save(ctx context.Context, contents map[string][]byte) error {
+	owner.Create(c.dir, 0o700)
+	if err := os.MkdirAll(c.dir, 0o700); err != nil {
+		return err
+	}
+
+	// A home directory may become a repository later.
+	if err := overwrite(ctx, c.path(".gitignore"), []byte("*\n")); err != nil {
+		return err
+	}
+
+	for name, content := range contents {
+		if err := overwrite(ctx, c.path(name), content); err != nil {
+			return err
+		}
+	}
+
+	text, err := json.Marshal(c.index)
+	if err != nil {
+		return err
+	}
+
+	if err := overwrite(ctx, c.path(indexFile), text); err != nil {
+		return err
+	}
+
+	return owner.Restore(c.dir, "*")
+}
+
 // chooseCopy returns the path for the recovery copy of the bundle's next content.
 func (f *File) chooseCopy(next *rotation.Bundle) (string, error) {
-	root := copiesRoot()
-	top := checkout.Top(filepath.Dir(f.Path))
-	if !filepath.IsAbs(root) || top != "" && checkout.Top(root) == top {
-		return "", fmt.Errorf("the new keys need a recovery copy, and %s is no safe place for it: %s", root, copyHint)
+	c, err := openCopies(f.cluster, filepath.Dir(f.Path), next)
+	if err != nil {
+		return "", err
 	}
 	var began time.Time
 	if state := cmp.Or(next.Rotation, f.Bundle.Rotation); state != nil {
@@ -89,99 +148,24 @@ func (f *File) chooseCopy(next *rotation.Bundle) (string, error) {
 	} else if len(next.Retired) > 0 {
 		began = next.Retired[len(next.Retired)-1].Time
 	}
-	id := digestOf([]byte(next.Cluster.ID))[:8] // other sites may have a cluster of this name
-	return filepath.Join(root, f.cluster, id, began.UTC().Format("20060102T150405.000Z")+".yaml"), nil
+	return c.path(began.UTC().Format("20060102T150405.000Z") + ".yaml"), nil
 }
 
 func (f *File) saveCopy(ctx context.Context, path string, next *rotation.Bundle, stored []byte) error {
 	dir := filepath.Dir(path)
-	owner.Create(dir, 0o700)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
+	c := &copies{dir, readIndex(dir)}
+	c.Latest, c.Stage = filepath.Base(path), digestStage(next)
+	c.Bundle, c.Commit = checkout.Resolved(f.Path), checkout.Head(filepath.Dir(f.Path))
+	if digest := digestStage(f.Bundle); !slices.Contains(c.Replaced, digest) {
+		c.Replaced = append(c.Replaced, digest)
 	}
-	i := readIndex(dir)
-	i.Latest, i.Stage = filepath.Base(path), digestStage(next)
-	i.Bundle, i.Commit = checkout.Resolved(f.Path), checkout.Head(filepath.Dir(f.Path))
-	if digest := digestStage(f.Bundle); !slices.Contains(i.Replaced, digest) {
-		i.Replaced = append(i.Replaced, digest)
-	}
-	text, err := json.Marshal(i)
-	if err != nil {
-		return err
-	}
-	if err := overwrite(ctx, path, stored); err != nil {
-		return err
-	}
-	if err := overwrite(ctx, filepath.Join(dir, indexFile), text); err != nil {
-		return err
-	}
-	return owner.Restore(dir, "*")
+	return c.save(ctx, map[string][]byte{c.Latest: stored})
 }
 
 func overwrite(ctx context.Context, path string, content []byte) error {
 	old, err := fileset.Read(path)
-	if err != nil {
+	if err != nil || bytes.Equal(old, content) {
 		return err
 	}
 	return fileset.WriteSecret(ctx, path, old, content)
-}
-
-// Outdated is a bundle that is missing, or that is back at a stage which a rotation by this user has replaced.
-type Outdated struct{ Cluster, Bundle, Copy string }
-
-// RestoreCommand returns the command line that puts the recovery copy in the place of the bundle.
-func (o Outdated) RestoreCommand() string {
-	command := wording.Command("cp", o.Copy, o.Bundle)
-	if _, err := os.Stat(filepath.Dir(o.Bundle)); err != nil {
-		return wording.Command("mkdir", "-p", filepath.Dir(o.Bundle)) + " && " + command
-	}
-	return command
-}
-
-// FindOutdated compares the bundles of an inventory with their recovery copies. It only decrypts one that differs from its copy.
-func FindOutdated(folder string, nodes []inventory.Node) (found []Outdated) {
-	root := copiesRoot()
-	dirs, _ := fs.Glob(os.DirFS(root), "*/*") // there are none before the first rotation
-	if !filepath.IsAbs(root) || len(dirs) == 0 {
-		return nil
-	}
-	source, seen := machineconfig.Source{Inventory: folder}, map[string]bool{}
-	for _, n := range nodes {
-		if seen[n.Cluster] || !n.GeneratesConfig() {
-			continue
-		}
-		seen[n.Cluster] = true
-		for _, dir := range dirs {
-			if o, outdated := compareWithCopy(source, n, filepath.Join(root, dir)); outdated {
-				found = append(found, o)
-			}
-		}
-	}
-	return found
-}
-
-func compareWithCopy(source machineconfig.Source, n inventory.Node, dir string) (_ Outdated, outdated bool) {
-	path, err := pathOf(source, n)
-	i := readIndex(dir)
-	o := Outdated{Cluster: n.Cluster, Bundle: path, Copy: filepath.Join(dir, i.Latest)}
-	sameFile, sameName := i.Bundle == checkout.Resolved(path), filepath.Base(filepath.Dir(dir)) == n.Cluster
-	if err != nil || !sameFile && !sameName {
-		return o, false
-	}
-	latest, err := input.Config.ReadBytes(o.Copy)
-	if err != nil {
-		return o, false
-	}
-	switch now, err := input.Config.ReadBytes(path); {
-	case errors.Is(err, fs.ErrNotExist):
-		return o, sameFile || checkout.HasCommit(source.Inventory, i.Commit)
-	case bytes.Equal(now, latest):
-		return o, false
-	}
-	b, err := source.Bundle(n)
-	if err != nil { // whoever needs the bundle reports that
-		return o, false
-	}
-	stage := digestStage(b)
-	return o, stage != i.Stage && slices.Contains(i.Replaced, stage)
 }

@@ -47,7 +47,7 @@ func TestI25EveryStageSurvivesTheLossOfTheWorkingTree(t *testing.T) {
 			clitest.RunGit(t, top, "clean", "-fdx")
 			clitest.RunGit(t, top, "checkout", ".")
 			found := findOutdated(t, top)
-			if len(found) != 1 || must(os.Stat(found[0].Copy)).Mode().Perm() != 0o600 {
+			if len(found) != 1 || must(os.Stat(found[0].Files[0].Copy)).Mode().Perm() != 0o600 {
 				t.Fatalf("want one private copy of the stage %q, got %v", next.Rotation.Stage(), found)
 			}
 			clitest.RunRemedy(t, top, found[0].RestoreCommand(), "cp ", "mkdir ")

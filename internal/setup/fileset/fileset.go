@@ -33,6 +33,9 @@ type Set struct {
 // Add adds a change.
 func (s *Set) Add(f File) { s.files = append(s.files, f) }
 
+// Files returns the changes.
+func (s *Set) Files() []File { return slices.Clone(s.files) }
+
 // Put adds a change of a file that was not read before.
 func (s *Set) Put(f File) {
 	var err error

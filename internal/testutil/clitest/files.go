@@ -59,10 +59,11 @@ func Exists(path string) bool {
 	return err == nil
 }
 
-// RunRemedy runs the first command in backquotes that a message has with one of some beginnings.
+// RunRemedy runs the first command with one of some beginnings that a message has in backquotes or on a line of its own.
 func RunRemedy(t *testing.T, dir, message string, beginnings ...string) {
 	t.Helper()
-	for line := range strings.SplitSeq(message, "`") {
+	for line := range strings.FieldsFuncSeq(message, func(r rune) bool { return r == '`' || r == '\n' }) {
+		line = strings.TrimPrefix(line, "  ")
 		if !slices.ContainsFunc(beginnings, func(b string) bool { return strings.HasPrefix(line, b) }) {
 			continue
 		}

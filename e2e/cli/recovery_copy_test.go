@@ -1,0 +1,255 @@
+package cli_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/needs"
+	"github.com/talos-provision/provision/internal/testutil/clitest"
+)
+
+const plainBundle = "configs/prod/secrets.yaml"
+
+// ownHome is a site whose commands run in its folder, for a user without other recovery copies.
+type ownHome struct {
+	bootedSite
+
+	home string
+	env  []string
+}
+
+func withOwnHome(s bootedSite) *ownHome {
+	home := s.t.TempDir()
+
+	return &ownHome{s, home, []string{"HOME=" + home, "XDG_STATE_HOME="}}
+}
+
+// newSiteWithoutSecrets is a repository in which cluster init has to generate the secrets.
+func newSiteWithoutSecrets(t *testing.T) *ownHome {
+	t.Helper()
+
+	s := withOwnHome(newBootedSite(t))
+	s.put(".gitignore", "/state\n")
+
+	if err := os.RemoveAll(s.path("configs")); err != nil {
+		t.Fatal(err)
+	}
+
+	return s
+}
+
+func (s *ownHome) run(line string) result { return s.apart(s.env, strings.Fields(line)...) }
+
+// cleanAndRestore deletes what git ignores, and follows the error of a command that needs it.
+func (s *ownHome) cleanAndRestore(line string, files ...string) {
+	s.t.Helper()
+
+	before := map[string]string{}
+	for _, file := range files {
+		before[file] = textOf(s.t, s.path(file))
+	}
+
+	clitest.RunGit(s.t, s.dir, "clean", "-xdf", "configs")
+
+	r := s.run(line)
+	if r.status == exitDone || clitest.Exists(s.path(files[0])) {
+		s.t.Fatalf("%s works without the secrets:\n%s%s", line, r.out, r.err)
+	}
+
+	clitest.RunRemedy(s.t, s.dir, r.err, "cp ", "mkdir ")
+
+	for file, want := range before {
+		if info, err := os.Stat(s.path(file)); err != nil || info.Mode().Perm() != 0o600 || textOf(s.t, s.path(file)) != want {
+			s.t.Errorf("after %s, %s is not back as a private file: %v", line, file, err)
+		}
+	}
+}
+
+func TestI25NewSecretsSurviveGitCleanAndTheLossOfTheCheckout(t *testing.T) {
+	t.Parallel()
+
+	s := newSiteWithoutSecrets(t)
+
+	var written struct{ RecoveryCopy string }
+	if err := json.Unmarshal([]byte(s.run("cluster init prod -o json "+plainAnswers).out), &written); err != nil {
+		t.Fatal(err)
+	}
+
+	if info, err := os.Stat(written.RecoveryCopy); err != nil || info.Mode().Perm() != 0o700 || !strings.HasPrefix(written.RecoveryCopy, s.home) {
+		t.Fatalf("%q is no private directory in the home: %v", written.RecoveryCopy, err)
+	}
+
+	commitSecrets(t, s.dir, ".")
+
+	for _, line := range []string{"cluster health prod", "cluster kubeconfig prod", "install prod --yes", "config render n-1", "cluster init prod"} {
+		s.cleanAndRestore(line, plainBundle)
+	}
+
+	clone := t.TempDir()
+	clitest.RunGit(t, s.dir, "clone", ".", clone)
+	clitest.RunRemedy(t, clone, s.run("config render n-1 --inventory "+clone+"/nodes").err, "cp ")
+
+	if textOf(t, filepath.Join(clone, plainBundle)) != textOf(t, s.path(plainBundle)) {
+		t.Error("the clone has got other secrets")
+	}
+}
+
+func TestI25AClusterThatWasCreatedAgainGetsItsNewSecretsBack(t *testing.T) {
+	t.Parallel()
+
+	s := newSiteWithoutSecrets(t)
+	commitSecrets(t, s.dir, ".")
+	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
+
+	clitest.RunGit(t, s.dir, "clean", "-xdf", "configs", "nodes")
+	clitest.RunGit(t, s.dir, "checkout", ".")
+	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
+	commitSecrets(t, s.dir, ".")
+
+	s.cleanAndRestore("config render n-1", plainBundle)
+}
+
+func TestI25NoSecretsAreWrittenWithoutTheirRecoveryCopy(t *testing.T) {
+	t.Parallel()
+
+	s := newSiteWithoutSecrets(t)
+	s.env = append(s.env, "XDG_STATE_HOME="+os.DevNull)
+
+	s.run("cluster init prod "+plainAnswers).says(t, exitFailed, "XDG_STATE_HOME")
+
+	if clitest.Exists(s.path("configs")) {
+		t.Error("the secrets were written")
+	}
+}
+
+func TestI25ClusterInitCopiesABundleOfAnEarlierVersion(t *testing.T) {
+	t.Parallel()
+
+	s := newSiteWithoutSecrets(t)
+	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
+	commitSecrets(t, s.dir, ".")
+
+	s = withOwnHome(s.bootedSite)
+	s.run("inventory validate").says(t, exitDone)
+
+	if entries, _ := os.ReadDir(s.home); len(entries) > 0 {
+		t.Error("a command that only reads the bundle has copied it")
+	}
+
+	s.run("cluster init prod").says(t, exitDone)
+	s.cleanAndRestore("config render n-1", plainBundle)
+}
+
+func TestI25EncryptingABundleEncryptsItsRecoveryCopy(t *testing.T) {
+	t.Parallel()
+
+	s, keys := newSiteWithoutSecrets(t), needs.NewKeys(t)
+	s.env = append(s.env, "SOPS_AGE_KEY_FILE="+keys.KeyFile, "PATH="+filepath.Dir(keys.Program)+":"+os.Getenv("PATH"))
+	s.run("cluster init prod --sops=false "+plainAnswers).says(t, exitDone)
+
+	s.run("init --sops").says(t, exitDone)
+
+	copies, _ := filepath.Glob(filepath.Join(s.home, ".local/state/provision/secrets/prod/*/*.yaml"))
+	if len(copies) != 1 || textOf(t, copies[0]) != textOf(t, s.path("configs/prod/secrets.sops.yaml")) {
+		t.Errorf("want the encrypted bundle as the only copy, got %q", copies)
+	}
+}
+
+func TestI25WholeConfigsSurviveGitClean(t *testing.T) {
+	t.Parallel()
+
+	s := newSiteWithoutSecrets(t)
+	s.run("cluster init prod --endpoint https://192.0.2.10:6443 --install-disk /dev/sda").says(t, exitDone)
+	s.put("nodes/prod/_defaults.yaml", "machineConfig: ../../configs/prod/worker.yaml\n")
+	commitSecrets(t, s.dir, ".")
+
+	s.cleanAndRestore("config render n-1", "configs/prod/worker.yaml", plainBundle)
+}
+
+func TestI25AnAdoptedClusterGetsItsEditedSecretPatchBack(t *testing.T) {
+	t.Parallel()
+
+	patch := "machine: {env: {COMMUNITY: " + markedValue + "}}\n"
+	running := newRenderedSite(t, fleet.Config{TalosVersion: after, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}}, "v1.35.0", patch)
+	s := withOwnHome(bootedSite{t, t.TempDir()})
+	s.put("talosconfig", textOf(t, filepath.Join(folderOf(running.Fleet), "generated/talosconfig")))
+	s.put("provision.yaml", "state: "+t.TempDir()+"\n")
+
+	s.run("cluster adopt prod --talosconfig talosconfig --members "+running.machine("node-01").IP.String()).says(t, exitDone)
+	commitSecrets(t, s.dir, ".")
+
+	if committed := clitest.RunGit(t, s.dir, "log", "--patch"); strings.Contains(committed, markedValue) || strings.Contains(committed, "+++ b/talosconfig") {
+		t.Errorf("git has a secret:\n%s", committed)
+	}
+
+	const secretPatch = "configs/prod/all/40-secrets.yaml"
+
+	s.put(secretPatch, strings.ReplaceAll(textOf(t, s.path(secretPatch)), markedValue, "edited"))
+	s.run("inventory validate").says(t, exitDone)
+
+	s.cleanAndRestore("config render node-01", plainBundle, secretPatch)
+}
+
+func TestI25ACredentialThatACommandReadsStaysOutOfGit(t *testing.T) {
+	t.Parallel()
+
+	for line, file := range map[string]string{
+		"cluster backup verify prod --identity":                       "backup-key.txt",
+		"cluster adopt other --dry-run --talosconfig":                 "clusterconfig/talosconfig",
+		"cluster rotate prod --from-cluster --talosconfig":            "talosconfig",
+		"cluster init other --secrets":                                "talsecret.yaml",
+		"upgrade prod --dry-run --kubeconfig":                         "admin.conf",
+		"status --server https://127.0.0.1:1 --token-file":            "token",
+		"bmc info --address 127.0.0.1:1 --username a --password-file": "password",
+	} {
+		t.Run(line, func(t *testing.T) {
+			t.Parallel()
+
+			s := newSiteWithoutSecrets(t)
+			s.put(file, markedValue+"\n")
+
+			s.run(line + " " + file) // most fail, and must protect the file all the same
+			commitSecrets(t, s.dir, ".")
+
+			if strings.Contains(clitest.RunGit(t, s.dir, "log", "--patch"), markedValue) {
+				t.Errorf("git has %s", file)
+			}
+		})
+	}
+}
+
+func TestI25ATrackedCredentialIsReportedAndStillUsed(t *testing.T) {
+	t.Parallel()
+
+	s := newSiteWithoutSecrets(t)
+	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
+	s.put("configs/prod/.gitignore", "/talosconfig\n")
+	commitSecrets(t, s.dir, ".")
+
+	r := s.run("config render n-1 --out " + filepath.Join(t.TempDir(), "n-1.yaml"))
+	r.says(t, exitDone)
+	clitest.RunRemedy(t, s.dir, r.err, "git ")
+	commitSecrets(t, s.dir, ".")
+
+	if clitest.RunGit(t, s.dir, "ls-files", plainBundle) != "" || !clitest.Exists(s.path(plainBundle)) {
+		t.Error("the printed command has not taken the bundle out of git, or has deleted it")
+	}
+}
+
+func TestARepositoryOfDotfilesIsLeftAlone(t *testing.T) {
+	t.Parallel()
+
+	s := newSiteWithoutSecrets(t)
+	clitest.RunGit(t, s.home, "init")
+	writeFile(t, filepath.Join(s.home, "key.txt"), markedValue)
+
+	s.run("cluster backup verify prod --identity " + filepath.Join(s.home, "key.txt"))
+
+	if clitest.Exists(filepath.Join(s.home, ".gitignore")) {
+		t.Error("it has got a .gitignore")
+	}
+}

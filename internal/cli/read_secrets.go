@@ -1,0 +1,152 @@
+package cli
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/internal/setup/checkout"
+	"github.com/talos-provision/provision/internal/setup/gitignore"
+	"github.com/talos-provision/provision/internal/setup/protection"
+	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// credentialFlags name a file with a credential, in every command that has them.
+var credentialFlags = []string{"identity", "kubeconfig", "password-file", "secrets", "talosconfig", "token-file"}
+
+// credentialsOfCall returns the files that the command line and the environment name.
+func credentialsOfCall(c *cobra.Command) []string {
+	files := []string{os.Getenv("SOPS_AGE_KEY_FILE")}
+
+	for _, name := range credentialFlags {
+		if f := c.Flags().Lookup(name); f != nil && f.Changed {
+			files = append(files, f.Value.String())
+		}
+	}
+
+	return files
+}
+
+// credentialsOfNodes returns the files that an inventory names. A template may get its secrets from elsewhere.
+func credentialsOfNodes(dir string, nodes []inventory.Node) (files []string) {
+	source := machineconfig.Source{Inventory: dir}
+	located := map[inventory.Reference]bool{}
+
+	for _, n := range nodes {
+		files = append(files, n.BMC.PasswordFile)
+
+		if n.Upgrade != nil {
+			for _, check := range n.Upgrade.Checks {
+				files = append(files, check.Prometheus.TokenFile)
+			}
+		}
+
+		for field, written := range map[string]string{"secretsBundle": n.SecretsBundle, "talosconfig": n.Talosconfig, "machineConfig": n.MachineConfig} {
+			r := inventory.Reference{Field: field, Written: written, Origin: n.Origin(field)}
+			if written == "" || located[r] || slices.Contains([]string{".tmpl", ".tpl"}, filepath.Ext(written)) {
+				continue
+			}
+
+			located[r] = !strings.Contains(written, "{{")
+
+			if l, err := source.Locate(n, r); err == nil && l.Command == nil {
+				files = append(files, l.Path)
+			}
+		}
+	}
+
+	return files
+}
+
+// keepReadOutOfGit makes git ignore the credentials that a command reads in the operator's repository (I25).
+// It never stops the command, which may be a restore.
+func (a *app) keepReadOutOfGit(ctx context.Context, files []string) {
+	if a.completing || a.flags.noExec {
+		return
+	}
+
+	byProject := map[string][]string{}
+
+	for _, file := range slices.Compact(slices.Sorted(slices.Values(files))) {
+		if file == "" || file == "-" {
+			continue
+		}
+
+		file = checkout.Resolved(file)
+		if _, seen := a.warned.LoadOrStore("git has "+file, true); !seen {
+			project := a.projectOf(file)
+			byProject[project] = append(byProject[project], file)
+		}
+	}
+
+	delete(byProject, "")
+
+	for project, files := range byProject {
+		tracked, untracked := protection.Exposed(ctx, project, files)
+		a.ignoreCredentials(untracked)
+		a.reportTracked(project, tracked)
+	}
+}
+
+// projectOf returns the top of the operator's repository if a file is in it, or "". Until `git init`, that is the
+// current directory. Other repositories, such as one of dotfiles, are not ours to edit.
+func (a *app) projectOf(file string) string {
+	if top := checkout.Top(filepath.Dir(file)); top != "" {
+		if top == checkout.Top(".") || top == checkout.Top(filepath.Dir(a.configFile())) {
+			return top
+		}
+
+		return ""
+	}
+
+	here := checkout.Resolved(".")
+	below, _ := filepath.Rel(here, file) // both are absolute
+
+	if filepath.Dir(file) == here || filepath.IsLocal(below) && exists("provision.yaml") {
+		return here
+	}
+
+	return ""
+}
+
+func (a *app) ignoreCredentials(files []string) {
+	var added []string
+
+	for _, file := range files {
+		if err := gitignore.Add(filepath.Dir(file), filepath.Base(file)); err != nil && checkout.Top(filepath.Dir(file)) != "" {
+			say(a.errOut, "warning: %v\n", err)
+		} else if machineconfig.GitIgnores(file) { // a line with "!" keeps it in git
+			added = append(added, rootForReports(file))
+		}
+	}
+
+	if len(added) > 0 {
+		say(a.errOut, "added to .gitignore, because of secrets in plain text: %s\n", strings.Join(added, ", "))
+	}
+}
+
+func (a *app) reportTracked(project string, files []string) {
+	if len(files) == 0 {
+		return
+	}
+
+	names := make([]string, len(files))
+	for i, file := range files {
+		names[i], _ = filepath.Rel(project, file) // it is in the project
+	}
+
+	untrack := wording.Command(slices.Concat([]string{"git", "-C", project, "rm", "--cached", "--"}, names)...)
+
+	// Without these lines, the next `git add -A` would take the files again. The empty one ends a last line that lacks its break.
+	patterns := strings.Split(strings.TrimSuffix(gitignore.MissingLines(nil, names...), "\n"), "\n")
+	ignore := wording.Command(slices.Concat([]string{"printf", `%s\n`, ""}, patterns)...)
+
+	say(a.errOut, "warning: git has secrets in plain text. Replace those that were pushed. Encrypt the files with sops, or take them out of git:\n")
+	say(a.errOut, "  %s && %s >>%s\n", untrack, ignore, wording.Command(filepath.Join(project, ".gitignore")))
+}

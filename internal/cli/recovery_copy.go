@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/internal/setup/bundlefile"
+	"github.com/talos-provision/provision/internal/setup/fileset"
+	"github.com/talos-provision/provision/internal/setup/protection"
+	"github.com/talos-provision/provision/inventory"
+)
+
+func printRecoveryCopy(w io.Writer, dir string) {
+	if dir != "" {
+		say(w, "\nThe cluster's secrets have a recovery copy in %s\n", dir)
+	}
+}
+
+// compareRecoveryCopies keeps the copies up to date, and finds the files that they have to bring back.
+func (a *app) compareRecoveryCopies(ctx context.Context, dir string, nodes []inventory.Node) {
+	if err := bundlefile.Refresh(ctx, dir, nodes); err != nil {
+		say(a.errOut, "warning: %v\n", err)
+	}
+
+	found := bundlefile.FindOutdated(dir, nodes)
+
+	// Old keys make every node look broken, so that cannot wait for the end of a long job.
+	for _, o := range found {
+		if o.Replaced {
+			say(a.errOut, "warning: a rotation on this host has stored newer secrets of %s than %s has. Pull them, or restore their recovery copy:\n",
+				o.Cluster, rootForReports(o.Files[0].Path))
+			a.printRestore(ctx, o)
+		}
+	}
+
+	lost := slices.DeleteFunc(found, func(o bundlefile.Outdated) bool { return o.Replaced })
+	a.lostSecrets.Store(&lost)
+}
+
+// adviseOnLostSecrets follows the errors about the missing files with their remedy.
+func (a *app) adviseOnLostSecrets() {
+	lost := a.lostSecrets.Load()
+	if lost == nil {
+		return
+	}
+
+	for _, o := range *lost {
+		if exists(o.Files[0].Path) { // this command has written it
+			continue
+		}
+
+		names := make([]string, len(o.Files))
+		for i, f := range o.Files {
+			names[i] = rootForReports(f.Path)
+		}
+
+		origin := ""
+		if o.Origin != "" {
+			origin = ", which was made for " + o.Origin
+		}
+
+		say(a.errOut, "\nSecrets of %s are missing: %s. Restore them from their recovery copy%s:\n", o.Cluster, strings.Join(names, ", "), origin)
+		a.printRestore(context.Background(), o)
+	}
+}
+
+func (a *app) printRestore(ctx context.Context, o bundlefile.Outdated) {
+	say(a.errOut, "  %s\n", o.RestoreCommand())
+
+	for _, f := range o.Files {
+		content, _ := fileset.Read(f.Copy) // one that cannot be read counts as plain text
+		if protection.Of(ctx, f.Path, content).Check(ctx, f.Path) != nil {
+			say(a.errOut, "warning: that copy is not encrypted, and git does not ignore %s: keep it out of your next commit\n", rootForReports(f.Path))
+		}
+	}
+}

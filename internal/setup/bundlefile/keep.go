@@ -1,0 +1,153 @@
+package bundlefile
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/setup/checkout"
+	"github.com/talos-provision/provision/internal/setup/fileset"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// New has the secrets that a command is about to write for a cluster.
+type New struct {
+	Cluster, Inventory, Endpoint string
+	Keys                         *rotation.Bundle
+	// Bundle is the file with the Keys. It is zero if the operator keeps that file.
+	Bundle fileset.File
+	// Others are the other files that the cluster's configs need. Only those with secrets in plain text are copied.
+	Others []fileset.File
+}
+
+// Keep writes the recovery copies, which must exist before a node can get the secrets (I25). It returns their directory,
+// or "" if none was needed.
+func (n New) Keep(ctx context.Context) (dir string, err error) {
+	n.Others = slices.DeleteFunc(slices.Clone(n.Others), func(f fileset.File) bool { return !isPlainSecret(f.Secret, f.After) })
+	if n.Bundle.After == nil && len(n.Others) == 0 {
+		return "", nil
+	}
+
+	dir, err = n.keep(ctx)
+
+	// An encrypted bundle goes into git. Its copy is only for the time until that commit, and not worth a refusal.
+	if err != nil && len(n.Others) == 0 && input.Encrypted(n.Bundle.After) {
+		return "", nil
+	}
+
+	return dir, err
+}
+
+func isPlainSecret(isSecret bool, content []byte) bool {
+	return isSecret && len(content) > 0 && !input.Encrypted(content)
+}
+
+func (n New) keep(ctx context.Context) (string, error) {
+	c, err := openCopies(n.Cluster, n.Inventory, n.Keys)
+	if err != nil {
+		return "", err
+	}
+
+	c.Inventory, c.Endpoint, c.Commit = checkout.Resolved(n.Inventory), n.Endpoint, checkout.Head(n.Inventory)
+
+	contents := map[string][]byte{}
+	if n.Bundle.After != nil {
+		c.takeBundle(contents, n.Bundle.Path, n.Bundle.After, n.Keys)
+	}
+
+	for _, f := range n.Others {
+		name, _ := filepath.Rel(c.Inventory, checkout.Resolved(f.Path)) // both are absolute
+		contents[copyOf(name)] = f.After
+
+		if !slices.Contains(c.Others, name) {
+			c.Others = append(c.Others, name)
+		}
+	}
+
+	if err := c.save(ctx, contents); err != nil {
+		return "", fmt.Errorf("keep a recovery copy of the secrets of %s: %w: %s", n.Cluster, err, copyHint)
+	}
+
+	return c.dir, nil
+}
+
+// copyOf returns the name for the copy of one of the Others.
+func copyOf(name string) string { return digestOf([]byte(name))[:8] + "-" + filepath.Base(name) }
+
+// takeBundle makes a file the newest copy. It never overwrites other keys, and never puts plain text in place of ciphertext.
+func (c *copies) takeBundle(contents map[string][]byte, path string, stored []byte, keys *rotation.Bundle) {
+	latest, _ := fileset.Read(c.path(c.Latest)) // one that cannot be read is written again
+	if c.hasReplaced(keys) || input.Encrypted(latest) && !input.Encrypted(stored) {
+		return
+	}
+
+	if stage := digestStage(keys); stage != c.Stage {
+		c.Latest, c.Stage = "secrets-"+stage[:8]+".yaml", stage
+	}
+
+	c.Bundle = checkout.Resolved(path)
+	contents[c.Latest] = stored
+}
+
+// Refresh brings the recovery copies up to date with an edit, an encryption or a colleague's rotation. It makes no first copy,
+// because the operator may have decrypted a file for only this command.
+func Refresh(ctx context.Context, folder string, nodes []inventory.Node) error {
+	for _, p := range findPairs(folder, nodes) {
+		contents := p.changedOthers()
+
+		if p.keys != nil {
+			p.takeBundle(contents, p.bundle, p.stored, p.keys)
+		}
+
+		if len(contents) == 0 {
+			continue
+		}
+
+		if err := p.save(ctx, contents); err != nil {
+			return fmt.Errorf("update the recovery copy of the secrets of %s: %w", p.node.Cluster, err)
+		}
+	}
+
+	return nil
+}
+
+// changedOthers returns the new content of each copy whose file was edited.
+func (p pair) changedOthers() map[string][]byte {
+	contents := map[string][]byte{}
+	if checkout.Resolved(p.source.Inventory) != p.Inventory {
+		return contents
+	}
+
+	for _, name := range p.Others {
+		copied, err := os.ReadFile(p.path(copyOf(name)))
+		now, _ := input.Config.ReadBytes(filepath.Join(p.Inventory, name)) // without content, the copy stays
+
+		if err == nil && len(now) > 0 && !bytes.Equal(now, copied) {
+			contents[copyOf(name)] = now
+		}
+	}
+
+	return contents
+}
+
+// KeepMoved copies the new files into which a command moves secrets, if the cluster of a node has recovery copies.
+func KeepMoved(ctx context.Context, folder string, n inventory.Node, files []fileset.File) error {
+	if len(findPairs(folder, []inventory.Node{n})) == 0 {
+		return nil
+	}
+
+	keys, err := machineconfig.Source{Inventory: folder}.Bundle(n)
+	if err != nil || keys == nil {
+		return err
+	}
+
+	_, err = New{Cluster: n.Cluster, Inventory: folder, Endpoint: n.ClusterEndpoint, Keys: keys, Others: files}.Keep(ctx)
+
+	return err
+}
