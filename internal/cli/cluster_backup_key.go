@@ -25,6 +25,10 @@ Exit status: 0 done; 2 usage, configuration or inventory error.`,
 }
 
 func (a *app) printBackupKey(ctx context.Context) error {
+	if terminalOf(a.out) != nil {
+		return usageError("the key opens all Secrets in the cluster's snapshots, so it is not shown on a terminal: pipe it into age -d -i -")
+	}
+
 	if err := a.needCluster(ctx); err != nil {
 		return err
 	}
