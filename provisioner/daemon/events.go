@@ -68,7 +68,7 @@ func (ev *eventLog) announce(cluster, run string, state lifecycle.State, text st
 
 func (ev *eventLog) tell(e store.Event) {
 	e.Time = time.Now().UTC()
-	if err := ev.opts.Store.Tell(e); err != nil {
+	if err := ev.opts.Store.TellOrKeep(e); err != nil {
 		ev.opts.Log.Error("an event could not be stored", "cluster", e.Cluster, "event", e.Message, "error", err)
 		return
 	}

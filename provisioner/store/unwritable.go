@@ -60,6 +60,10 @@ const maxUnstored = 20_000
 // TellOrKeep is like Tell for news that must reach the webhooks even if the state cannot be written. It then keeps the
 // event for Unstored and Recover.
 func (s *Store) TellOrKeep(e Event) error {
+	if e.needsClaim() { // that may have ended by the time that the state recovers
+		return s.Tell(e)
+	}
+
 	s.unstored.mutex.Lock()
 	defer s.unstored.mutex.Unlock()
 

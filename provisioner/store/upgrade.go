@@ -48,7 +48,7 @@ func (s *Store) Tell(e Event) error {
 	event, err := json.Marshal(e)
 	if err == nil {
 		err = s.db.batch(func(tx writer) error {
-			if e.Node != "" && e.Health == "" { // a node can fail while another controller has claimed it
+			if e.needsClaim() {
 				tx.fence(e.Cluster + "/" + e.Node)
 			}
 			return tx.append(event)
@@ -59,6 +59,9 @@ func (s *Store) Tell(e Event) error {
 	}
 	return nil
 }
+
+// needsClaim is false for the health of a node, because that can fail while another controller has claimed it.
+func (e Event) needsClaim() bool { return e.Node != "" && e.Health == "" }
 
 // SetTalosVersion stores the version that a node runs after an upgrade. The upgrade's own record cannot keep it, because
 // the next rollout of any kind replaces that. It does nothing for a node without a record.
