@@ -65,9 +65,14 @@ func TestI31NoTaskOfTheManualLeaksASecret(t *testing.T) {
 		c := careless{t, l, leaks.New(t, marker, webhookKey)}
 		c.enter("git init -q -b main")
 
+		// The README needs no sops, and would otherwise offer to encrypt.
+		l.Shell("mv " + lab.Bin + "/sops /run")
+
 		for _, command := range readme {
 			c.enter(command)
 		}
+
+		l.Shell("mv /run/sops " + lab.Bin)
 
 		if tokens := c.search.LearnBundle(filepath.Join(lab.Folder, "configs/k8s-prod/secrets.yaml")); tokens < 4 {
 			t.Fatalf("the search knows only %d secrets of the bundle", tokens)
