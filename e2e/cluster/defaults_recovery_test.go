@@ -76,7 +76,7 @@ func loseEtcd(t *testing.T, l *taloslab.Lab, rack *taloslab.Rack) {
 func followPrinted(t *testing.T, l *taloslab.Lab, command, step string) {
 	t.Helper()
 
-	printed, line := regexp.MustCompile(`(?m)^\s*(`+step+`)$`), ""
+	printed, line := regexp.MustCompile(`(?m)^ +(?:next: )?(`+step+`)$`), ""
 
 	l.Await(10*time.Minute, func(context.Context) error {
 		match := printed.FindStringSubmatch(l.Type("export TERM=dumb; "+command+"; true", commandTime, nil))

@@ -117,6 +117,7 @@ func (c careless) changeAndAdopt() {
 	c.lab.WriteFile("configs/k8s-prod/all/.gitignore", "/snmp.yaml\n")
 	c.lab.WriteFile("configs/k8s-prod/all/snmp.yaml", "apiVersion: v1alpha1\nkind: ExtensionServiceConfig\nname: snmpd\n"+
 		"configFiles: [{mountPath: /etc/snmpd.conf, content: 'community = "+marker+"'}]\n")
+	c.lab.SetKeys("provision.yaml", "upgrade: {poll: 500ms, grace: 2s, tryTimeout: 15s}\n") // emulated nodes settle at once
 	c.enter("{ provision config diff --cluster k8s-prod; test $? = 1; }")
 	c.enter("provision config apply --cluster k8s-prod --log-level debug")
 
