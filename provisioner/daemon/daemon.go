@@ -176,25 +176,24 @@ func (d *Daemon) Run(ctx context.Context, src Source) error {
 func (d *Daemon) recoverState(ctx context.Context) error {
 	const interval = 2 * time.Second
 
-	hasComplained := false
+	wasWritable := true
 
 	for clock.Sleep(ctx, interval) == nil {
-		cause := d.opts.Store.Writable()
-		if cause == nil {
-			continue
-		}
-
-		switch err := d.opts.Store.Recover(); {
-		case err == nil:
-			hasComplained = false
-
-			d.opts.Log.Info("the state can be written again")
+		hadWaiting := len(d.opts.Store.Unstored()) > 0
+		if d.opts.Store.Recover() == nil && hadWaiting {
 			d.events.wakeReaders()
-		case !hasComplained:
-			hasComplained = true
-
-			d.opts.Log.Error("no job can start", "error", cause)
 		}
+
+		err := d.opts.Store.Writable()
+
+		switch {
+		case err != nil && wasWritable:
+			d.opts.Log.Error("jobs will fail", "error", err)
+		case err == nil && !wasWritable:
+			d.opts.Log.Info("the state can be written again")
+		}
+
+		wasWritable = err == nil
 	}
 
 	return nil

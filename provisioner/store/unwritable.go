@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 )
 
 // watchedDB remembers that a commit has failed, as on a full disk. Reads still work then, so nothing else would show it.
@@ -38,14 +40,38 @@ func (w watchedDB) watch(commit func(func(writer) error) error, work func(writer
 	return err
 }
 
-// Writable returns why the state cannot be written, from a failed write until Recover has succeeded. It writes nothing.
+// Writable returns why the state cannot be written: its disk is full, or a write has failed and Recover has not succeeded since.
+// It writes nothing.
 func (s *Store) Writable() error {
-	failure := s.writeFailure.Load()
-	if failure == nil {
+	var cause error
+
+	switch failure := s.writeFailure.Load(); {
+	case failure != nil:
+		cause = *failure
+	case !IsEtcd(s.path) && isDiskFull(s.path):
+		cause = syscall.ENOSPC
+	default:
 		return nil
 	}
 
-	return fmt.Errorf("the state %s cannot be written: %w; %s", s.path, *failure, advice(s.path, *failure, "check its storage"))
+	return fmt.Errorf("the state %s cannot be written: %w; %s", s.path, cause, advice(s.path, cause, "check its storage"))
+}
+
+// isDiskFull does not wait for a commit to fail. The file has spare pages for a while, but leases and checkouts have none.
+func isDiskFull(file string) bool {
+	const leastFree = 64 << 10
+
+	var disk syscall.Statfs_t
+	if syscall.Statfs(file, &disk) != nil || disk.Blocks == 0 { // some network file systems report no size
+		return false
+	}
+
+	free := disk.Bavail
+	if os.Geteuid() == 0 {
+		free = disk.Bfree
+	}
+
+	return free*uint64(disk.Bsize) < leastFree //nolint:gosec // a size is not negative
 }
 
 // unstoredEvents wait in memory until the state can be written again.
@@ -68,7 +94,7 @@ func (s *Store) TellOrKeep(e Event) error {
 	defer s.unstored.mutex.Unlock()
 
 	if len(s.unstored.events) == 0 {
-		if err := s.Tell(e); err == nil || s.Writable() == nil {
+		if err := s.Tell(e); err == nil || s.writeFailure.Load() == nil {
 			return err
 		}
 	}
