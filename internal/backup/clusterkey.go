@@ -77,10 +77,14 @@ func deriveKeysFor(c *live.Cluster) ([]*agekeys.Derived, error) {
 // NewKeyring returns the identities of a request, with the derived keys of a cluster. Those also open the snapshots from before
 // backup.recipients was set.
 func NewKeyring(c *live.Cluster, identities string) *agekeys.Keyring {
-	derived, _ := deriveKeysFor(c) // the snapshot may need none of them
+	derived, err := deriveKeysFor(c)
 
 	keys := agekeys.NewKeyring(identities)
 	keys.Add(derived...)
+
+	if err != nil && !errors.Is(err, ErrNoKey) { // it only matters if the snapshot needs that key
+		keys.Lack(err)
+	}
 
 	return keys
 }

@@ -96,3 +96,18 @@ func (k *Keyring) Add(keys ...*Derived) {
 		k.identities = append(k.identities, key.identity)
 	}
 }
+
+// derivedStanza is the type of the recipient that a derived key leaves in a file.
+const derivedStanza = "ssh-ed25519"
+
+// UnderivedError says why a keyring lacks the derived key, which a file may need.
+type UnderivedError struct{ Cause error }
+
+// Error implements error.
+func (e *UnderivedError) Error() string { return e.Cause.Error() }
+
+// Unwrap lets age go on with its other identities.
+func (*UnderivedError) Unwrap() error { return age.ErrIncorrectIdentity }
+
+// Lack tells the keyring why no key could be derived.
+func (k *Keyring) Lack(cause error) { k.underived = &UnderivedError{cause} }

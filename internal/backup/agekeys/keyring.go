@@ -64,6 +64,7 @@ type Keyring struct {
 	fileKeys   map[string][]byte // by Header.id
 	locked     []Header
 	used       bool
+	underived  *UnderivedError // nil unless Lack was called
 }
 
 // NewKeyring takes the native identities and the file keys in a text, and skips everything else.
@@ -92,6 +93,9 @@ func (k *Keyring) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 		return key, nil
 	}
 	k.locked = append(k.locked, stanzas)
+	if k.underived != nil && len(stanzas) == 1 && stanzas[0].Type == derivedStanza {
+		return nil, k.underived
+	}
 	return nil, age.ErrIncorrectIdentity
 }
 

@@ -105,6 +105,9 @@ func openAge(s *Stream, from *layer) (io.Reader, error) {
 	case slices.Contains(wrong.StanzaTypes, "scrypt"):
 		return nil, fmt.Errorf("%w: it is encrypted with a passphrase, which the command asks for in a terminal", ErrWrongKey)
 	}
+	if underived, is := errors.AsType[*agekeys.UnderivedError](errors.Join(wrong.Errors...)); is {
+		return nil, fmt.Errorf("%w: %w", ErrWrongKey, underived.Cause)
+	}
 	return nil, fmt.Errorf("%w: pass the %s to which it is encrypted with --identity FILE", ErrWrongKey, describeKeys(wrong.StanzaTypes))
 }
 
