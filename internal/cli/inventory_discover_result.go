@@ -80,7 +80,7 @@ func (d *discoveryResult) status(answered int) error {
 	case answered == 0:
 		return &statusError{exitFailed, "no BMC responded: check --bmc and the connectivity to the BMCs"}
 	case conflicts > 0:
-		return &statusError{exitRefused, english.Plural(conflicts, "machine is", "machines are") + " in conflict, see above: nothing is written for a machine until you resolve its conflict"}
+		return &statusError{exitRefused, english.Plural(conflicts, "machine is", "machines are") + " in conflict, see above: the serials and MACs of a machine are not written until you resolve its conflict"}
 	case refused > 0:
 		return &statusError{exitFailed, english.Plural(refused, "BMC", "BMCs") + " rejected the credentials, see above"}
 	}
