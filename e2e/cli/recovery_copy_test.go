@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -85,7 +86,7 @@ func TestI25NewSecretsSurviveGitCleanAndTheLossOfTheCheckout(t *testing.T) {
 
 	commitSecrets(t, s.dir, ".")
 
-	for _, line := range []string{"cluster health prod", "cluster kubeconfig prod", "install prod --yes", "config render n-1", "cluster init prod"} {
+	for _, line := range []string{"cluster health prod", "cluster kubeconfig prod", "install prod --yes", "config render n-1", "cluster init prod", "cluster backup verify prod"} {
 		s.cleanAndRestore(line, plainBundle)
 	}
 
@@ -238,6 +239,52 @@ func TestI25ATrackedCredentialIsReportedAndStillUsed(t *testing.T) {
 	if clitest.RunGit(t, s.dir, "ls-files", plainBundle) != "" || !clitest.Exists(s.path(plainBundle)) {
 		t.Error("the printed command has not taken the bundle out of git, or has deleted it")
 	}
+}
+
+func TestI25ANewPatchWithACredentialStaysOutOfGitAndHasACopy(t *testing.T) {
+	t.Parallel()
+
+	s := newSiteWithoutSecrets(t)
+	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
+
+	const folder = "configs/prod/all/"
+
+	secret := map[string]string{
+		"registry.yaml": "{apiVersion: v1alpha1, kind: RegistryAuthConfig, name: r.example.net, username: a, password: " + markedValue + "}\n",
+		"proxy.yaml":    "machine: {env: {https_proxy: 'http://a:" + markedValue + "@proxy.example.net'}}\n",
+		"manifest.yaml": "apiVersion: v1alpha1\nkind: KubeInlineManifestConfig\nname: a\nmanifest: |\n" +
+			"  {apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {word: " + markedValue + "}}\n",
+	}
+
+	for name, text := range secret {
+		s.put(folder+name, text)
+	}
+
+	s.put(folder+"plain.yaml", "machine: {env: {no_proxy: .example.net}}\n")
+	s.run("inventory validate").says(t, exitDone)
+	commitSecrets(t, s.dir, ".")
+
+	if committed := clitest.RunGit(t, s.dir, "log", "--patch"); strings.Contains(committed, markedValue) || !strings.Contains(committed, "no_proxy: .example.net") {
+		t.Errorf("want only the plain patch in git:\n%s", committed)
+	}
+
+	s.cleanAndRestore("config render n-1", plainBundle, folder+"registry.yaml", folder+"proxy.yaml", folder+"manifest.yaml")
+}
+
+func TestI25ACloneThatTriesSopsLeavesTheCopyOfAPlainCheckoutAlone(t *testing.T) {
+	t.Parallel()
+
+	s, keys := newSiteWithoutSecrets(t), needs.NewKeys(t)
+	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
+	commitSecrets(t, s.dir, ".")
+
+	trial := &ownHome{bootedSite{t, t.TempDir()}, s.home, slices.Clone(s.env)}
+	trial.env = append(trial.env, "SOPS_AGE_KEY_FILE="+keys.KeyFile, "PATH="+filepath.Dir(keys.Program)+":"+os.Getenv("PATH"))
+	clitest.RunGit(t, s.dir, "clone", ".", trial.dir)
+	trial.put(plainBundle, textOf(t, s.path(plainBundle)))
+	trial.run("init --sops --inventory nodes").says(t, exitDone)
+
+	s.cleanAndRestore("config render n-1", plainBundle)
 }
 
 func TestARepositoryOfDotfilesIsLeftAlone(t *testing.T) {

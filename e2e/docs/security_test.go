@@ -42,6 +42,7 @@ var proofs = map[string][]string{
 		"FuzzInventoryYAML",
 	},
 	"The password":                   {"TestUntrustedCertificateIsRefusedUnlessSaidOtherwise", "TestAnotherKeyThanThePinnedIsRefused"},
+	"The first contact":              {"TestInitAndDiscoverPinTheKeyOfTheFirstContact", "TestOnlyAServersBMCInARangeGetsThePassword"},
 	"Redirects and links":            {"TestRedirects", "TestAbsoluteReferencesStayOnTheBMC"},
 	"A spoofed identity":             {"TestI1ABMCOfAnotherMachineIsNotTouched", "TestI1TwoBMCsWithOneBoardSerialFreezeBothNodes"},
 	"A reported network boot":        {"TestLyingPatchIsFoundOutForEveryVendor", "TestI4RequestsOfTheNodeTellItsBootStage"},

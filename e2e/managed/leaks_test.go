@@ -107,16 +107,22 @@ func TestI31NoTaskOfTheManualLeaksASecret(t *testing.T) {
 
 			c.search.Text("what "+s.address+" has received", s.received())
 		}
+
+		// The file has spare pages, so no write of the state has to fail.
+		l.Shell("mount -o remount,size=64m /var/lib && ! cat /dev/zero >/var/lib/filler")
+		c.enter("! provision healthz --ready")
 	})
 }
 
-// changeAndAdopt gives the nodes a secret that no pattern could find, and lets another repository take the cluster over.
+// changeAndAdopt gives the nodes a secret that no pattern could find, and a password in a plain patch. It then lets another repository take the cluster over.
 func (c careless) changeAndAdopt() {
 	c.t.Helper()
 
 	c.lab.WriteFile("configs/k8s-prod/all/.gitignore", "/snmp.yaml\n")
 	c.lab.WriteFile("configs/k8s-prod/all/snmp.yaml", "apiVersion: v1alpha1\nkind: ExtensionServiceConfig\nname: snmpd\n"+
 		"configFiles: [{mountPath: /etc/snmpd.conf, content: 'community = "+marker+"'}]\n")
+	c.lab.WriteFile("configs/k8s-prod/all/registry.yaml", "apiVersion: v1alpha1\nkind: RegistryAuthConfig\nname: registry.example.net\n"+
+		"username: ada\npassword: "+marker+"\n")
 	c.lab.SetKeys("provision.yaml", "upgrade: {poll: 500ms, grace: 2s, tryTimeout: 15s}\n") // emulated nodes settle at once
 	c.enter("{ provision config diff --cluster k8s-prod; test $? = 1; }")
 	c.enter("provision config apply --cluster k8s-prod --log-level debug")

@@ -160,7 +160,7 @@ func (s *session) initConfigs(ctx context.Context, name string, f clusterInitFla
 		return err
 	}
 	result := newInitResult(s.config.Inventory, configs, cluster, files.Names())
-	if result.RecoveryCopy, err = configs.KeepWholeCopies(ctx, set, s.config.Inventory); err != nil {
+	if result.RecoveryCopy, err = configs.KeepWholeCopies(set, s.config.Inventory); err != nil {
 		return withWriteStatus(err)
 	}
 	if err := set.Write(ctx, configs.Dir); err != nil {

@@ -31,7 +31,7 @@ func (s *session) writeInputs(ctx context.Context, c *clusterAnswers, cluster ma
 	}
 	result = newInitResult(s.config.Inventory, c.inputs.Configs, cluster, written)
 	result.KubernetesVersion, result.Inventory = files.KubernetesVersion, c.inputs.References(result.defaults)
-	if result.RecoveryCopy, err = c.inputs.KeepCopy(ctx, set, cluster, files); err != nil {
+	if result.RecoveryCopy, err = c.inputs.KeepCopy(set, cluster, files); err != nil {
 		return result, withWriteStatus(err)
 	}
 	result.InventoryFiles, err = s.writeWithInventory(ctx, set, changes)
@@ -57,7 +57,7 @@ func (s *session) writeWholeConfigs(ctx context.Context, c *clusterAnswers, clus
 		return result, err
 	}
 	result = newInitResult(s.config.Inventory, configs, cluster, written)
-	if result.RecoveryCopy, err = configs.KeepWholeCopies(ctx, set, s.config.Inventory); err != nil {
+	if result.RecoveryCopy, err = configs.KeepWholeCopies(set, s.config.Inventory); err != nil {
 		return result, withWriteStatus(err)
 	}
 	result.InventoryFiles, err = s.writeWithInventory(ctx, set, changes)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,7 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/config/canonical"
+	"github.com/talos-provision/provision/internal/setup/bundlefile"
 	"github.com/talos-provision/provision/internal/setup/checkout"
+	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/gitignore"
 	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/internal/util/wording"
@@ -67,8 +71,67 @@ func credentialsOfNodes(dir string, nodes []inventory.Node) (files []string) {
 // keepReadOutOfGit makes git ignore the credentials that a command reads in the operator's repository (I25).
 // It never stops the command, which may be a restore.
 func (a *app) keepReadOutOfGit(ctx context.Context, files []string) {
+	for project, files := range a.groupByProject(files) {
+		tracked, untracked := protection.Exposed(ctx, project, files)
+		a.ignoreCredentials(untracked)
+		a.reportTracked(project, tracked)
+	}
+}
+
+// keepPatchesOutOfGit does the same for a new patch with a credential. Since git then lacks it, it gets a recovery copy.
+func (a *app) keepPatchesOutOfGit(ctx context.Context, dir string, nodes []inventory.Node) {
+	readers := findPatches(dir, nodes)
+
+	for project, files := range a.groupByProject(slices.Collect(maps.Keys(readers))) {
+		_, untracked := protection.Exposed(ctx, project, files)
+
+		var secret []string
+
+		for _, file := range untracked {
+			content, _ := fileset.Read(file) // whoever needs it reports that
+			if !canonical.HasCredential(content) {
+				continue
+			}
+
+			secret = append(secret, file)
+
+			if err := bundlefile.KeepBeside(dir, readers[file], []fileset.File{{Path: file, After: content, Secret: true}}); err != nil {
+				say(a.errOut, "warning: %v\n", err)
+			}
+		}
+
+		a.ignoreCredentials(secret)
+	}
+}
+
+// findPatches returns the resolved path of each patch, with a node that reads it.
+func findPatches(dir string, nodes []inventory.Node) map[string]inventory.Node {
+	source := machineconfig.Source{Inventory: dir}
+	readers, listed := map[string]inventory.Node{}, map[string]bool{}
+
+	for _, n := range nodes {
+		for _, r := range n.Patches() {
+			l, err := source.Locate(n, r)
+			if err != nil || l.Command != nil || listed[l.Path] {
+				continue
+			}
+
+			listed[l.Path] = true
+
+			files, _ := source.Expand(n, r) // whoever needs them reports that
+			for _, file := range files {
+				readers[checkout.Resolved(file.Path)] = n
+			}
+		}
+	}
+
+	return readers
+}
+
+// groupByProject returns the resolved paths of those files that are in the operator's repository, and are new to this command.
+func (a *app) groupByProject(files []string) map[string][]string {
 	if a.completing || a.flags.noExec {
-		return
+		return nil
 	}
 
 	byProject := map[string][]string{}
@@ -87,11 +150,7 @@ func (a *app) keepReadOutOfGit(ctx context.Context, files []string) {
 
 	delete(byProject, "")
 
-	for project, files := range byProject {
-		tracked, untracked := protection.Exposed(ctx, project, files)
-		a.ignoreCredentials(untracked)
-		a.reportTracked(project, tracked)
-	}
+	return byProject
 }
 
 // projectOf returns the top of the operator's repository if a file is in it, or "". Until `git init`, that is the
@@ -128,6 +187,7 @@ func (a *app) ignoreCredentials(files []string) {
 
 	if len(added) > 0 {
 		say(a.errOut, "added to .gitignore, because of secrets in plain text: %s\n", strings.Join(added, ", "))
+		say(a.errOut, "To commit such a file, encrypt it with sops, and put ! before its line.\n")
 	}
 }
 

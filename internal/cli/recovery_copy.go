@@ -20,7 +20,7 @@ func printRecoveryCopy(w io.Writer, dir string) {
 
 // compareRecoveryCopies keeps the copies up to date, and finds the files that they have to bring back.
 func (a *app) compareRecoveryCopies(ctx context.Context, dir string, nodes []inventory.Node) {
-	if err := bundlefile.Refresh(ctx, dir, nodes); err != nil {
+	if err := bundlefile.Refresh(dir, nodes); err != nil {
 		say(a.errOut, "warning: %v\n", err)
 	}
 
@@ -41,6 +41,13 @@ func (a *app) compareRecoveryCopies(ctx context.Context, dir string, nodes []inv
 
 // adviseOnLostSecrets follows the errors about the missing files with their remedy.
 func (a *app) adviseOnLostSecrets() {
+	// A command that only asks the state or a daemon has not read the inventory.
+	if c := a.loaded.Load(); c != nil && a.lostSecrets.Load() == nil && !a.completing && !a.flags.noExec && bundlefile.LacksBundle(c.Inventory) {
+		if tree, _, err := inventory.Load(c.Inventory); err == nil {
+			a.compareRecoveryCopies(context.Background(), c.Inventory, tree.Nodes)
+		}
+	}
+
 	lost := a.lostSecrets.Load()
 	if lost == nil {
 		return

@@ -38,6 +38,7 @@ func (a *app) warnOfWorkingTree(ctx context.Context, dir string, nodes []invento
 		return
 	}
 	a.keepReadOutOfGit(ctx, credentialsOfNodes(dir, nodes))
+	a.keepPatchesOutOfGit(ctx, dir, nodes)
 	a.compareRecoveryCopies(ctx, dir, nodes)
 }
 

@@ -29,7 +29,7 @@ func (l leftBehind) Unwrap() []error { return []error{l.error, secret.ErrUnavail
 
 // commitHints say, by field, how a secret gets into git. listedPatch judges patches.
 var commitHints = map[string]string{
-	"secretsBundle": "restore its recovery copy, or copy it from the host that has it; to keep it in git, run `provision init --sops` there",
+	"secretsBundle": "restore it, or copy it from a host that has it; to keep it in git, then run `provision init --sops`",
 	"machineConfig": commitEncrypted,
 	"talosconfig":   commitEncrypted,
 }

@@ -39,7 +39,7 @@ func (p *Plan) Write(ctx context.Context) (err error) {
 		}
 	}
 
-	if p.RecoveryCopy, err = secrets.Keep(ctx); err != nil {
+	if p.RecoveryCopy, err = secrets.Keep(); err != nil {
 		return err
 	}
 

@@ -3,7 +3,6 @@ package bundlefile
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -12,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/google/renameio/v2"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/setup/checkout"
@@ -107,19 +108,19 @@ func openCopies(cluster, folder string, keys *rotation.Bundle) (*copies, error) 
 func (c *copies) path(name string) string { return filepath.Join(c.dir, name) }
 
 // save writes some copies by their names, and then the index that refers to them.
-func (c *copies) save(ctx context.Context, contents map[string][]byte) error {
+func (c *copies) save(contents map[string][]byte) error {
 	owner.Create(c.dir, 0o700)
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return err
 	}
 
 	// A home directory may become a repository later.
-	if err := overwrite(ctx, c.path(".gitignore"), []byte("*\n")); err != nil {
+	if err := c.write(".gitignore", []byte("*\n")); err != nil {
 		return err
 	}
 
 	for name, content := range contents {
-		if err := overwrite(ctx, c.path(name), content); err != nil {
+		if err := c.write(name, content); err != nil {
 			return err
 		}
 	}
@@ -129,7 +130,7 @@ func (c *copies) save(ctx context.Context, contents map[string][]byte) error {
 		return err
 	}
 
-	if err := overwrite(ctx, c.path(indexFile), text); err != nil {
+	if err := c.write(indexFile, text); err != nil {
 		return err
 	}
 
@@ -151,7 +152,7 @@ func (f *File) chooseCopy(next *rotation.Bundle) (string, error) {
 	return c.path(began.UTC().Format("20060102T150405.000Z") + ".yaml"), nil
 }
 
-func (f *File) saveCopy(ctx context.Context, path string, next *rotation.Bundle, stored []byte) error {
+func (f *File) saveCopy(path string, next *rotation.Bundle, stored []byte) error {
 	dir := filepath.Dir(path)
 	c := &copies{dir, readIndex(dir)}
 	c.Latest, c.Stage = filepath.Base(path), digestStage(next)
@@ -159,13 +160,18 @@ func (f *File) saveCopy(ctx context.Context, path string, next *rotation.Bundle,
 	if digest := digestStage(f.Bundle); !slices.Contains(c.Replaced, digest) {
 		c.Replaced = append(c.Replaced, digest)
 	}
-	return c.save(ctx, map[string][]byte{c.Latest: stored})
+	return c.save(map[string][]byte{c.Latest: stored})
 }
 
-func overwrite(ctx context.Context, path string, content []byte) error {
-	old, err := fileset.Read(path)
-	if err != nil || bytes.Equal(old, content) {
+// write replaces one file atomically. It takes no lock, because commands in several checkouts may run at once.
+func (c *copies) write(name string, content []byte) error {
+	if old, err := os.ReadFile(c.path(name)); err == nil && bytes.Equal(old, content) {
+		return nil
+	}
+
+	if err := renameio.WriteFile(c.path(name), content, 0o600, renameio.WithTempDir(c.dir)); err != nil {
 		return err
 	}
-	return fileset.WriteSecret(ctx, path, old, content)
+
+	return fileset.SyncDir(c.dir)
 }

@@ -2,7 +2,6 @@ package bundlefile
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -28,13 +27,13 @@ type New struct {
 
 // Keep writes the recovery copies, which must exist before a node can get the secrets (I25). It returns their directory,
 // or "" if none was needed.
-func (n New) Keep(ctx context.Context) (dir string, err error) {
+func (n New) Keep() (dir string, err error) {
 	n.Others = slices.DeleteFunc(slices.Clone(n.Others), func(f fileset.File) bool { return !isPlainSecret(f.Secret, f.After) })
 	if n.Bundle.After == nil && len(n.Others) == 0 {
 		return "", nil
 	}
 
-	dir, err = n.keep(ctx)
+	dir, err = n.keep()
 
 	// An encrypted bundle goes into git. Its copy is only for the time until that commit, and not worth a refusal.
 	if err != nil && len(n.Others) == 0 && input.Encrypted(n.Bundle.After) {
@@ -48,7 +47,7 @@ func isPlainSecret(isSecret bool, content []byte) bool {
 	return isSecret && len(content) > 0 && !input.Encrypted(content)
 }
 
-func (n New) keep(ctx context.Context) (string, error) {
+func (n New) keep() (string, error) {
 	c, err := openCopies(n.Cluster, n.Inventory, n.Keys)
 	if err != nil {
 		return "", err
@@ -70,7 +69,7 @@ func (n New) keep(ctx context.Context) (string, error) {
 		}
 	}
 
-	if err := c.save(ctx, contents); err != nil {
+	if err := c.save(contents); err != nil {
 		return "", fmt.Errorf("keep a recovery copy of the secrets of %s: %w: %s", n.Cluster, err, copyHint)
 	}
 
@@ -80,10 +79,9 @@ func (n New) keep(ctx context.Context) (string, error) {
 // copyOf returns the name for the copy of one of the Others.
 func copyOf(name string) string { return digestOf([]byte(name))[:8] + "-" + filepath.Base(name) }
 
-// takeBundle makes a file the newest copy. It never overwrites other keys, and never puts plain text in place of ciphertext.
+// takeBundle makes a file the newest copy. It never overwrites other keys.
 func (c *copies) takeBundle(contents map[string][]byte, path string, stored []byte, keys *rotation.Bundle) {
-	latest, _ := fileset.Read(c.path(c.Latest)) // one that cannot be read is written again
-	if c.hasReplaced(keys) || input.Encrypted(latest) && !input.Encrypted(stored) {
+	if c.hasReplaced(keys) {
 		return
 	}
 
@@ -97,11 +95,11 @@ func (c *copies) takeBundle(contents map[string][]byte, path string, stored []by
 
 // Refresh brings the recovery copies up to date with an edit, an encryption or a colleague's rotation. It makes no first copy,
 // because the operator may have decrypted a file for only this command.
-func Refresh(ctx context.Context, folder string, nodes []inventory.Node) error {
+func Refresh(folder string, nodes []inventory.Node) error {
 	for _, p := range findPairs(folder, nodes) {
 		contents := p.changedOthers()
 
-		if p.keys != nil {
+		if p.keys != nil && p.followsBundle() {
 			p.takeBundle(contents, p.bundle, p.stored, p.keys)
 		}
 
@@ -109,12 +107,25 @@ func Refresh(ctx context.Context, folder string, nodes []inventory.Node) error {
 			continue
 		}
 
-		if err := p.save(ctx, contents); err != nil {
+		if err := p.save(contents); err != nil {
 			return fmt.Errorf("update the recovery copy of the secrets of %s: %w", p.node.Cluster, err)
 		}
 	}
 
 	return nil
+}
+
+// followsBundle reports whether a bundle that differs from its copy may take its place.
+func (p pair) followsBundle() bool {
+	latest, _ := fileset.Read(p.path(p.Latest)) // one that cannot be read is written again
+	if input.Encrypted(latest) && !input.Encrypted(p.stored) {
+		return false
+	}
+
+	// The same keys in another form: a clone that tries sops must not lock the first checkout out of its copy.
+	isOfAnotherCheckout := p.Bundle != checkout.Resolved(p.bundle) && !isMissing(p.Bundle)
+
+	return digestStage(p.keys) != p.Stage || !isOfAnotherCheckout
 }
 
 // changedOthers returns the new content of each copy whose file was edited.
@@ -136,8 +147,8 @@ func (p pair) changedOthers() map[string][]byte {
 	return contents
 }
 
-// KeepMoved copies the new files into which a command moves secrets, if the cluster of a node has recovery copies.
-func KeepMoved(ctx context.Context, folder string, n inventory.Node, files []fileset.File) error {
+// KeepBeside copies further files with secrets that git ignores, if the cluster of a node has recovery copies.
+func KeepBeside(folder string, n inventory.Node, files []fileset.File) error {
 	if len(findPairs(folder, []inventory.Node{n})) == 0 {
 		return nil
 	}
@@ -147,7 +158,7 @@ func KeepMoved(ctx context.Context, folder string, n inventory.Node, files []fil
 		return err
 	}
 
-	_, err = New{Cluster: n.Cluster, Inventory: folder, Endpoint: n.ClusterEndpoint, Keys: keys, Others: files}.Keep(ctx)
+	_, err = New{Cluster: n.Cluster, Inventory: folder, Endpoint: n.ClusterEndpoint, Keys: keys, Others: files}.Keep()
 
 	return err
 }

@@ -76,6 +76,13 @@ func FindOutdated(folder string, nodes []inventory.Node) (found []Outdated) {
 	return found
 }
 
+// LacksBundle reports whether an inventory has lost a bundle that has a copy. Unlike FindOutdated, it needs no nodes.
+func LacksBundle(folder string) bool {
+	return slices.ContainsFunc(listCopies(), func(c *copies) bool {
+		return c.Inventory == checkout.Resolved(folder) && c.Bundle != "" && isMissing(c.Bundle)
+	})
+}
+
 // missingOthers leaves out the files that the inventory no longer needs, because they were deleted on purpose.
 func (p pair) missingOthers(nodes []inventory.Node) []Recoverable {
 	var missing, bundles []Recoverable

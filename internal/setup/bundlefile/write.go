@@ -42,7 +42,7 @@ func (f *File) Write(ctx context.Context, b *rotation.Bundle) error {
 	if now, err := fileset.Read(f.Path); err != nil || !bytes.Equal(now, f.stored) {
 		return cmp.Or(err, fmt.Errorf("%s has changed while this command ran: run it again", f.Path))
 	}
-	if err := f.saveCopy(ctx, storage.Copy, b, stored); err != nil {
+	if err := f.saveCopy(storage.Copy, b, stored); err != nil {
 		return fmt.Errorf("keep a recovery copy of %s: %w: %s", f.Path, err, copyHint)
 	}
 	if err := fileset.WriteSecret(ctx, f.Path, f.stored, stored); err != nil {

@@ -95,7 +95,7 @@ func (f File) replace() error {
 	default:
 		err = f.renameFrom(scratch.Name(), target)
 	}
-	return cmp.Or(err, syncDir(filepath.Dir(target)))
+	return cmp.Or(err, SyncDir(filepath.Dir(target)))
 }
 
 func (f File) renameFrom(scratch, target string) error {
@@ -118,7 +118,8 @@ func (f File) renameFrom(scratch, target string) error {
 	return pending.CloseAtomicallyReplace()
 }
 
-func syncDir(path string) error {
+// SyncDir returns when the names in a directory are on the disk.
+func SyncDir(path string) error {
 	dir, err := os.Open(path) //nolint:gosec // the operator has named the directory
 	if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package layout
 
 import (
-	"context"
 	"slices"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
@@ -12,7 +11,7 @@ import (
 
 // KeepCopy writes the recovery copy of the bundle that a set has, or of the plain one in the folder. It returns the
 // directory of the copy, or "" if none is needed.
-func (in *Inputs) KeepCopy(ctx context.Context, set *fileset.Set, from machineconfig.Cluster, files machineconfig.Files) (string, error) {
+func (in *Inputs) KeepCopy(set *fileset.Set, from machineconfig.Cluster, files machineconfig.Files) (string, error) {
 	isNew := slices.ContainsFunc(set.Files(), func(f fileset.File) bool { return f.Path == in.bundle.path })
 	if !isNew && !in.PlainBundle() {
 		return "", nil
@@ -27,12 +26,12 @@ func (in *Inputs) KeepCopy(ctx context.Context, set *fileset.Set, from machineco
 		return "", err
 	}
 
-	return secrets.Keep(ctx)
+	return secrets.Keep()
 }
 
 // KeepWholeCopies is like KeepCopy for a cluster with a file for each role. Those of a bundle that the operator keeps
 // elsewhere can be generated again, and need none.
-func (c *Configs) KeepWholeCopies(ctx context.Context, set *fileset.Set, inventory string) (string, error) {
+func (c *Configs) KeepWholeCopies(set *fileset.Set, inventory string) (string, error) {
 	bundle := secretAfter(set, c.path(machineconfig.SecretsFile))
 
 	keys, err := rotation.Parse(bundle.After)
@@ -45,7 +44,7 @@ func (c *Configs) KeepWholeCopies(ctx context.Context, set *fileset.Set, invento
 		secrets.Others = append(secrets.Others, secretAfter(set, c.path(name)))
 	}
 
-	return secrets.Keep(ctx)
+	return secrets.Keep()
 }
 
 // secretAfter returns a file as it is going to be when a set has been written.

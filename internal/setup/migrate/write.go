@@ -224,7 +224,7 @@ func (p *Plan) Write(ctx context.Context) error {
 	set.Verify = func() error { return p.result.verify(ctx) }
 
 	created := slices.DeleteFunc(set.Files(), func(f fileset.File) bool { return f.Before != nil })
-	if err := bundlefile.KeepMoved(ctx, p.result.Inventory, p.result.realNodes()[0].Node, created); err != nil {
+	if err := bundlefile.KeepBeside(p.result.Inventory, p.result.realNodes()[0].Node, created); err != nil {
 		return err
 	}
 
