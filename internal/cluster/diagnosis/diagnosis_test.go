@@ -338,7 +338,7 @@ func TestI24TheFirstCauseIsTheOneThatTheOthersDependOn(t *testing.T) {
 		},
 		"the BMCs of a silent site have new keys": {
 			[]node{rekeyed, rekeyed, rekeyed, {Reach: diagnosis.Isolated, BMCKey: rekeyed.BMCKey}},
-			answer{diagnosis.BMCKey, "provision inventory discover --cluster prod --node 'n[1-4]' --pin --write", nil},
+			answer{diagnosis.BMCKey, "provision inventory discover --cluster prod --node 'n[1-4]' --pin --write", []advice.Verb{advice.Restore}},
 		},
 		"a pinned node has a new mainboard": {
 			[]node{healthy, {Reach: diagnosis.Silent, Hold: hold, Pinned: true, Swapped: "it has another UUID"}, healthy, healthy},
