@@ -26,7 +26,7 @@ type ownHome struct {
 func withOwnHome(s bootedSite) *ownHome {
 	home := s.t.TempDir()
 
-	return &ownHome{s, home, []string{"HOME=" + home, "XDG_STATE_HOME="}}
+	return &ownHome{s, home, []string{"HOME=" + home, "XDG_STATE_HOME=", "CI="}}
 }
 
 // newSiteWithoutSecrets is a repository in which cluster init has to generate the secrets.
@@ -127,7 +127,7 @@ func TestI25NoSecretsAreWrittenWithoutTheirRecoveryCopy(t *testing.T) {
 	}
 }
 
-func TestI25ClusterInitCopiesABundleOfAnEarlierVersion(t *testing.T) {
+func TestI25ABundleFromAnotherHostGetsACopyAtItsFirstUse(t *testing.T) {
 	t.Parallel()
 
 	s := newSiteWithoutSecrets(t)
@@ -135,13 +135,13 @@ func TestI25ClusterInitCopiesABundleOfAnEarlierVersion(t *testing.T) {
 	commitSecrets(t, s.dir, ".")
 
 	s = withOwnHome(s.bootedSite)
-	s.run("inventory validate").says(t, exitDone)
+	s.apart(append(slices.Clone(s.env), "CI=true"), "inventory", "validate").says(t, exitDone)
 
 	if entries, _ := os.ReadDir(s.home); len(entries) > 0 {
-		t.Error("a command that only reads the bundle has copied it")
+		t.Error("a CI job has left the secrets in the home of its runner")
 	}
 
-	s.run("cluster init prod").says(t, exitDone)
+	s.run("inventory validate").says(t, exitDone)
 	s.cleanAndRestore("config render n-1", plainBundle)
 }
 

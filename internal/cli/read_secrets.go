@@ -80,7 +80,7 @@ func (a *app) keepReadOutOfGit(ctx context.Context, files []string) {
 
 // keepPatchesOutOfGit does the same for a new patch with a credential. Since git then lacks it, it gets a recovery copy.
 func (a *app) keepPatchesOutOfGit(ctx context.Context, dir string, nodes []inventory.Node) {
-	readers := findPatches(dir, nodes)
+	readers := bundlefile.FindPatches(dir, nodes)
 
 	for project, files := range a.groupByProject(slices.Collect(maps.Keys(readers))) {
 		_, untracked := protection.Exposed(ctx, project, files)
@@ -102,30 +102,6 @@ func (a *app) keepPatchesOutOfGit(ctx context.Context, dir string, nodes []inven
 
 		a.ignoreCredentials(secret)
 	}
-}
-
-// findPatches returns the resolved path of each patch, with a node that reads it.
-func findPatches(dir string, nodes []inventory.Node) map[string]inventory.Node {
-	source := machineconfig.Source{Inventory: dir}
-	readers, listed := map[string]inventory.Node{}, map[string]bool{}
-
-	for _, n := range nodes {
-		for _, r := range n.Patches() {
-			l, err := source.Locate(n, r)
-			if err != nil || l.Command != nil || listed[l.Path] {
-				continue
-			}
-
-			listed[l.Path] = true
-
-			files, _ := source.Expand(n, r) // whoever needs them reports that
-			for _, file := range files {
-				readers[checkout.Resolved(file.Path)] = n
-			}
-		}
-	}
-
-	return readers
 }
 
 // groupByProject returns the resolved paths of those files that are in the operator's repository, and are new to this command.

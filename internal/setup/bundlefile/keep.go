@@ -93,8 +93,7 @@ func (c *copies) takeBundle(contents map[string][]byte, path string, stored []by
 	contents[c.Latest] = stored
 }
 
-// Refresh brings the recovery copies up to date with an edit, an encryption or a colleague's rotation. It makes no first copy,
-// because the operator may have decrypted a file for only this command.
+// Refresh brings the recovery copies up to date with an edit, an encryption or a colleague's rotation.
 func Refresh(folder string, nodes []inventory.Node) error {
 	for _, p := range findPairs(folder, nodes) {
 		contents := p.changedOthers()
