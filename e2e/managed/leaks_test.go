@@ -59,7 +59,7 @@ func TestI31NoTaskOfTheManualLeaksASecret(t *testing.T) {
 	lab.RunFor(t, 40*time.Minute, func(files string) { lab.LinkReadersPrograms(t, files) }, func(l *lab.Lab) {
 		rack := &fleet.Rack{Endpoint: netip.MustParseAddr("10.40.0.10")}
 		f := l.StartEmulatedRack(fleet.Config{Cluster: "k8s-prod", Kubernetes: true, RegisterSchematics: true, Rack: rack}, marker, fleet.Card{Name: "eno1"})
-		strangers := []*stranger{startStranger(t, l, "10.99.0.12", ""), startStranger(t, l, "10.99.0.13", rootOfPDU)}
+		bare, pdu := startStranger(t, l, "10.99.0.12", ""), startStranger(t, l, "10.99.0.13", rootOfPDU)
 
 		l.NewReader("")
 		c := careless{t, l, leaks.New(t, marker, webhookKey)}
@@ -82,7 +82,7 @@ func TestI31NoTaskOfTheManualLeaksASecret(t *testing.T) {
 		c.changeAndAdopt()
 
 		// A device that looks like a server's BMC gets the address of a known one.
-		strangers = append(strangers, startStranger(t, l, "10.99.0.14", rootOfServer))
+		impostor := startStranger(t, l, "10.99.0.14", rootOfServer)
 		c.enter(`sed -i 's/10\.99\.0\.5/10.99.0.14/' nodes/k8s-prod/node-04.yaml`)
 		c.serve()
 
@@ -100,7 +100,7 @@ func TestI31NoTaskOfTheManualLeaksASecret(t *testing.T) {
 			t.Error("the state has no etcd snapshot to search")
 		}
 
-		for _, s := range strangers {
+		for _, s := range []*stranger{bare, pdu, impostor} {
 			if s.received() == "" {
 				t.Errorf("no command has met the device at %s", s.address)
 			}

@@ -87,7 +87,7 @@ func ForCluster(c Config, plain Plain, cluster *live.Cluster) (*Repository, erro
 		return New(Config{}, plain, cluster.Name, OwnerOf(cluster))
 	case err != nil:
 		r.keyErr = err
-		return r, nil
+		return r, nil //nolint:nilerr // its snapshots can still be listed, and read with an identity
 	}
 
 	return r, r.encryptTo([]string{keys[0].PublicKey})

@@ -320,7 +320,7 @@ func TestEachSystemBehindOneBMCBecomesANode(t *testing.T) {
 			}
 			options := Options{Inventory: dir, Cluster: "prod", NameFormat: "node-%02d"}
 			var pool bmc.Pool
-			shared := Scanner{Dial: func(ctx context.Context, n inventory.Node, serversOnly bool) (BMC, error) {
+			shared := Scanner{Dial: func(ctx context.Context, n inventory.Node, _ bool) (BMC, error) {
 				return pool.Dial(ctx, bmc.Config{
 					Address: n.BMC.Address, Username: n.BMC.Username, Password: password, Insecure: n.BMC.Insecure, System: n.BMC.System, Expected: n.Facts(),
 				})

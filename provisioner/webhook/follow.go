@@ -134,15 +134,14 @@ func (f *follower) save() error {
 	if err != nil {
 		return fmt.Errorf("write the cursor of the webhook %s: %w", f.to.name, err)
 	}
-	// A full disk must not hold messages up. A restart would then send some again, with the same id.
-	if err := f.sender.opts.Store.SetMarks(map[string]string{f.markName(): string(raw)}); err != nil && f.sender.opts.Store.Writable() == nil {
-		return err
-	} else if err != nil {
-		f.unsaved = true
-
-		return nil
+	err = f.sender.opts.Store.SetMarks(map[string]string{f.markName(): string(raw)})
+	f.unsaved = err != nil
+	if f.unsaved && f.sender.opts.Store.Writable() != nil {
+		return nil //nolint:nilerr // a full disk must not hold messages up; a restart then sends some again, with the same id
 	}
-	f.unsaved = false
+	if err != nil {
+		return err
+	}
 	f.saved = f.place.Seq
 	return nil
 }

@@ -25,6 +25,7 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	m := diagnosis.MachineFacts{ControlPlane: n.controlPlane, Install: n.Install, BMC: n.BMC.Address, Starting: power.isStarting()}
 	m.Pinned = n.BMC.Fingerprint != ""
 	m.BMCKey = describeUnknownKey(n.BMC, power.err)
+	m.OldMACs = n.findOldMACs(power.facts.MACs)
 	m.NeverReady = n.known.Installing != nil
 	m.AwaitsEtcd = n.answers() && n.vitals.Etcd.Waiting
 	m.EmptyEtcd = m.AwaitsEtcd && n.vitals.Etcd.Phase != "" && n.vitals.Etcd.ID == ""
@@ -32,9 +33,6 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 
 	if key, agrees, why := identity.Compare([]identity.Facts{n.Facts()}, n.behindBMC); key != "" && !agrees {
 		m.Swapped = why
-	}
-	if n.silent() && !slices.Equal(n.ranWithMACs, n.MACs) {
-		m.OldMACs = n.findOldMACs(power.facts.MACs)
 	}
 	if n.silent() && len(power.report.Known) > 0 {
 		m.Report = &power.report
@@ -76,6 +74,10 @@ func describeUnknownKey(b inventory.BMC, err error) string {
 // findOldMACs returns the MACs that the machine had when a job or a hold last saw it, if the node's config depends on one that was
 // swapped since. present are those that it has now.
 func (n *node) findOldMACs(present []string) []string {
+	if !n.silent() || slices.Equal(n.ranWithMACs, n.MACs) {
+		return nil
+	}
+
 	var former []string
 
 	for _, m := range append([]store.Machine{n.known.Machine}, n.known.Maybe...) {
