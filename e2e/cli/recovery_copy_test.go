@@ -190,7 +190,7 @@ func TestI25AnAdoptedClusterGetsItsEditedSecretPatchBack(t *testing.T) {
 	const secretPatch = "configs/prod/all/40-secrets.yaml"
 
 	s.put(secretPatch, strings.ReplaceAll(textOf(t, s.path(secretPatch)), markedValue, "edited"))
-	s.run("inventory validate").says(t, exitDone)
+	s.run("reload") // like every command that a daemon carries out, it does not read the inventory
 
 	s.cleanAndRestore("config render node-01", plainBundle, secretPatch)
 }

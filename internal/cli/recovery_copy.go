@@ -18,6 +18,17 @@ func printRecoveryCopy(w io.Writer, dir string) {
 	}
 }
 
+// copyEditedSecrets is for every command, because one that leaves its work to a daemon does not read the inventory.
+func (a *app) copyEditedSecrets(dir string) {
+	if _, isDone := a.warned.LoadOrStore("the edited secrets", true); isDone || a.completing {
+		return
+	}
+
+	if err := bundlefile.RefreshOthers(dir); err != nil {
+		say(a.errOut, "warning: %v\n", err)
+	}
+}
+
 // compareRecoveryCopies keeps the copies up to date, and finds the files that they have to bring back.
 func (a *app) compareRecoveryCopies(ctx context.Context, dir string, nodes []inventory.Node) {
 	if err := bundlefile.Refresh(dir, nodes); err != nil {

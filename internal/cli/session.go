@@ -117,6 +117,7 @@ func (a *app) loadConfig() (settings.File, error) {
 	if err != nil {
 		return c, err
 	}
+	a.copyEditedSecrets(c.Inventory)
 	if a.rule.followsDaemon() {
 		if own := a.findOwnInventory(&c); own != "" {
 			c.Inventory = own

@@ -105,6 +105,8 @@ func openCopies(cluster, folder string, keys *rotation.Bundle) (*copies, error) 
 	return &copies{dir, readIndex(dir)}, nil
 }
 
+func (c *copies) cluster() string { return filepath.Base(filepath.Dir(c.dir)) }
+
 func (c *copies) path(name string) string { return filepath.Join(c.dir, name) }
 
 // save writes some copies by their names, and then the index that refers to them.

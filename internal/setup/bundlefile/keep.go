@@ -93,22 +93,50 @@ func (c *copies) takeBundle(contents map[string][]byte, path string, stored []by
 	contents[c.Latest] = stored
 }
 
-// Refresh brings the recovery copies up to date with an edit, an encryption or a colleague's rotation.
+// Refresh brings the copies of the bundles up to date with an encryption or a colleague's rotation.
 func Refresh(folder string, nodes []inventory.Node) error {
 	for _, p := range findPairs(folder, nodes) {
-		contents := p.changedOthers()
-
-		if p.keys != nil && p.followsBundle() {
-			p.takeBundle(contents, p.bundle, p.stored, p.keys)
-		}
-
-		if len(contents) == 0 {
+		if p.keys == nil || !p.followsBundle() {
 			continue
 		}
 
-		if err := p.save(contents); err != nil {
-			return fmt.Errorf("update the recovery copy of the secrets of %s: %w", p.node.Cluster, err)
+		contents := map[string][]byte{}
+		p.takeBundle(contents, p.bundle, p.stored, p.keys)
+
+		if err := p.update(contents); err != nil {
+			return err
 		}
+	}
+
+	return nil
+}
+
+// RefreshOthers does the same for the other files after an edit. It needs no nodes, so that every command can afford it.
+func RefreshOthers(folder string) error {
+	seen := map[string]bool{} // an older directory is that of a former cluster with the same name
+
+	for _, c := range listCopies() {
+		if c.Inventory != checkout.Resolved(folder) || seen[c.cluster()] {
+			continue
+		}
+
+		seen[c.cluster()] = true
+
+		if err := c.update(c.changedOthers()); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+func (c *copies) update(contents map[string][]byte) error {
+	if len(contents) == 0 {
+		return nil
+	}
+
+	if err := c.save(contents); err != nil {
+		return fmt.Errorf("update the recovery copy of the secrets of %s: %w", c.cluster(), err)
 	}
 
 	return nil
@@ -128,15 +156,12 @@ func (p pair) followsBundle() bool {
 }
 
 // changedOthers returns the new content of each copy whose file was edited.
-func (p pair) changedOthers() map[string][]byte {
+func (c *copies) changedOthers() map[string][]byte {
 	contents := map[string][]byte{}
-	if checkout.Resolved(p.source.Inventory) != p.Inventory {
-		return contents
-	}
 
-	for _, name := range p.Others {
-		copied, err := os.ReadFile(p.path(copyOf(name)))
-		now, _ := input.Config.ReadBytes(filepath.Join(p.Inventory, name)) // without content, the copy stays
+	for _, name := range c.Others {
+		copied, err := os.ReadFile(c.path(copyOf(name)))
+		now, _ := input.Config.ReadBytes(filepath.Join(c.Inventory, name)) // without content, the copy stays
 
 		if err == nil && len(now) > 0 && !bytes.Equal(now, copied) {
 			contents[copyOf(name)] = now

@@ -200,7 +200,7 @@ func pairWith(all []*copies, source machineconfig.Source, n inventory.Node) (_ p
 	var here, named []*copies
 
 	for _, c := range all {
-		sameName := filepath.Base(filepath.Dir(c.dir)) == n.Cluster
+		sameName := c.cluster() == n.Cluster
 
 		switch {
 		case p.bundle != "" && c.Bundle == checkout.Resolved(p.bundle), sameName && c.Inventory == checkout.Resolved(source.Inventory):
