@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -269,6 +270,30 @@ func TestI25ANewPatchWithACredentialStaysOutOfGitAndHasACopy(t *testing.T) {
 	}
 
 	s.cleanAndRestore("config render n-1", plainBundle, folder+"registry.yaml", folder+"proxy.yaml", folder+"manifest.yaml")
+
+	s.put(folder+"plain.yaml", secret["proxy.yaml"])
+	s.run("inventory validate").says(t, exitDone, folder+"plain.yaml")
+}
+
+func TestI25ANewPatchWithACredentialStaysOutOfGitBesideADaemon(t *testing.T) {
+	t.Parallel()
+
+	running := newRenderedSite(t, fleet.Config{TalosVersion: after, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}}, "v1.35.0", "# none\n")
+	s := withOwnHome(bootedSite{t, folderOf(running.Fleet)})
+	s.put("patches/plain.yaml", "# none\n")
+	edit(t, running.Fleet, "nodes/prod/_defaults.yaml", "../../p.yaml]", "../../patches/]")
+	commitSecrets(t, s.dir, "patches")
+	startDaemon(t, running.Fleet)
+
+	for i, line := range []string{"reload", "config apply --cluster prod --dry-run --no-drain", "plan --cluster prod"} {
+		s.put(fmt.Sprintf("patches/%d.yaml", i), "machine: {env: {https_proxy: 'http://a:"+markedValue+"@proxy.example.net'}}\n")
+		s.run(line)
+		commitSecrets(t, s.dir, "patches")
+
+		if strings.Contains(clitest.RunGit(t, s.dir, "log", "--patch"), markedValue) {
+			t.Fatalf("git has the password after %s", line)
+		}
+	}
 }
 
 func TestI25ACloneThatTriesSopsLeavesTheCopyOfAPlainCheckoutAlone(t *testing.T) {

@@ -83,7 +83,8 @@ func (a *app) keepPatchesOutOfGit(ctx context.Context, dir string, nodes []inven
 	readers := bundlefile.FindPatches(dir, nodes)
 
 	for project, files := range a.groupByProject(slices.Collect(maps.Keys(readers))) {
-		_, untracked := protection.Exposed(ctx, project, files)
+		tracked, untracked := protection.Exposed(ctx, project, files)
+		a.reportAddedCredentials(protection.Edited(ctx, project, tracked))
 
 		var secret []string
 
@@ -101,6 +102,19 @@ func (a *app) keepPatchesOutOfGit(ctx context.Context, dir string, nodes []inven
 		}
 
 		a.ignoreCredentials(secret)
+	}
+}
+
+// reportAddedCredentials is for tracked patches, which no line in .gitignore can protect.
+func (a *app) reportAddedCredentials(edited []string) {
+	for _, file := range edited {
+		content, _ := fileset.Read(file) // whoever needs it reports that
+		_, committed := checkout.Committed(file)
+
+		if canonical.HasCredential(content) && !canonical.HasCredential(committed) {
+			say(a.errOut, "warning: your next commit would have a credential in plain text, in %s. "+
+				"Move it to a new patch, which is then kept out of git, or encrypt the file with sops.\n", rootForReports(file))
+		}
 	}
 }
 

@@ -48,6 +48,7 @@ func (a *app) reload(ctx context.Context, commit string, timeout time.Duration) 
 		return err
 	}
 	defer remote.Close()
+	s.guardWorkingTree(ctx)
 	if err := remote.Reload(ctx); err != nil {
 		return webStatus(err)
 	}

@@ -14,6 +14,9 @@ import (
 // operator's files. A preview of other files is made in this process, with a copy of the daemon's state.
 func (s *session) withInventory(ctx context.Context, n need, command func(context.Context, client) error) error {
 	return s.withDaemon(ctx, n, func(ctx context.Context, d client) (err error) {
+		if !d.own() {
+			s.guardWorkingTree(ctx)
+		}
 		switch {
 		case s.judged.Source != "":
 		case !d.own():

@@ -26,9 +26,11 @@ func (a *app) finishInterruptedWrites(ctx context.Context, dirs ...string) error
 	return nil
 }
 
+const workingTreeKey = "the working tree"
+
 // warnOfWorkingTree names what would otherwise look like a fault of the nodes or of a patch.
 func (a *app) warnOfWorkingTree(ctx context.Context, dir string, nodes []inventory.Node) {
-	if _, warned := a.warned.LoadOrStore("the working tree", true); warned {
+	if _, warned := a.warned.LoadOrStore(workingTreeKey, true); warned {
 		return
 	}
 	if fileset.IsUnfinished(dir) {
@@ -46,6 +48,17 @@ func (a *app) warnOfWorkingTree(ctx context.Context, dir string, nodes []invento
 	}
 	a.keepPatchesOutOfGit(ctx, dir, nodes)
 	a.compareRecoveryCopies(ctx, dir, nodes)
+}
+
+// guardWorkingTree protects the operator's secrets for a command that leaves the inventory to a daemon.
+func (s *session) guardWorkingTree(ctx context.Context) {
+	if _, isDone := s.warned.Load(workingTreeKey); isDone || s.commit.Load() != nil {
+		return
+	}
+
+	if tree, _, err := inventory.Load(s.config.Inventory); err == nil { // a laptop may have none
+		s.warnOfWorkingTree(ctx, s.config.Inventory, tree.Nodes)
+	}
 }
 
 // withWriteStatus gives the error of a write its exit status.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/talos-provision/provision/internal/input"
@@ -89,4 +90,18 @@ func listLevels(ctx context.Context, project string, files []string) map[string]
 	}
 
 	return levels
+}
+
+// Edited returns those of some tracked files that differ from the last commit.
+func Edited(ctx context.Context, project string, files []string) []string {
+	if len(files) == 0 {
+		return nil
+	}
+
+	listed, _ := workTree(project).run(ctx, "diff-index", "--name-only", "-z", "HEAD") // without a commit, there are none
+	names := strings.Split(listed, "\x00")
+
+	return slices.DeleteFunc(slices.Clone(files), func(file string) bool {
+		return !slices.Contains(names, strings.TrimPrefix(file, project+string(filepath.Separator)))
+	})
 }
