@@ -97,7 +97,7 @@ func (a *app) confirmKeys(ctx context.Context) error {
 		return &statusError{exitRefused, refusal + "`" + quotedWords(append(a.commandWithout(), "--yes")) + "`"}
 	}
 
-	say(a.errOut, "Compare each new fingerprint with the BMC's web UI. The password is then sent to it.\nContinue? Type yes: ")
+	say(a.errOut, "Compare each new fingerprint with the BMC's web UI. The password is then sent to it.\nTrust the new keys? Type yes: ")
 
 	return a.askYes(ctx)
 }
