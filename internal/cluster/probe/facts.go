@@ -25,7 +25,6 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	m := diagnosis.MachineFacts{ControlPlane: n.controlPlane, Install: n.Install, BMC: n.BMC.Address, Starting: power.isStarting()}
 	m.Pinned = n.BMC.Fingerprint != ""
 	m.BMCKey = describeUnknownKey(n.BMC, power.err)
-	m.OldMACs = n.findOldMACs(power.facts.MACs)
 	m.NeverReady = n.known.Installing != nil
 	m.AwaitsEtcd = n.answers() && n.vitals.Etcd.Waiting
 	m.EmptyEtcd = m.AwaitsEtcd && n.vitals.Etcd.Phase != "" && n.vitals.Etcd.ID == ""
@@ -34,8 +33,12 @@ func (n *node) describeMachine(power reading) diagnosis.MachineFacts {
 	if key, agrees, why := identity.Compare([]identity.Facts{n.Facts()}, n.behindBMC); key != "" && !agrees {
 		m.Swapped = why
 	}
-	if n.silent() && len(power.report.Known) > 0 {
-		m.Report = &power.report
+	if n.silent() {
+		m.OldMACs = n.findOldMACs(power.facts.MACs)
+
+		if len(power.report.Known) > 0 {
+			m.Report = &power.report
+		}
 	}
 	if n.answers() && (n.vitals.Stall.HasCause() || n.vitals.Stall.Clock != "") {
 		m.Stall = new(n.vitals.Stall)
@@ -74,7 +77,7 @@ func describeUnknownKey(b inventory.BMC, err error) string {
 // findOldMACs returns the MACs that the machine had when a job or a hold last saw it, if the node's config depends on one that was
 // swapped since. present are those that it has now.
 func (n *node) findOldMACs(present []string) []string {
-	if !n.silent() || slices.Equal(n.ranWithMACs, n.MACs) {
+	if slices.Equal(n.ranWithMACs, n.MACs) {
 		return nil
 	}
 
