@@ -67,7 +67,7 @@ var cloneRows = map[string]struct {
 	"bmc info": {}, "bmc power status": {}, "bmc media list": {}, "assets list": {}, "assets verify": {}, "version": {},
 	"inventory list": {}, "inventory schema": {}, "inventory show": {args: "node-01"}, "inventory validate": {}, "config render": {args: "node-01"},
 	"config diff": {status: exitFailed}, "cluster health": {status: exitFailed}, "cluster init": {args: "--dry-run", status: exitUsage},
-	"cluster backup list": {status: exitUsage}, "cluster backup take": {status: exitUsage}, "cluster backup verify": {status: exitUsage},
+	"cluster backup key": {}, "cluster backup list": {}, "cluster backup take": {}, "cluster backup verify": {},
 	"completion bash": {}, "completion fish": {}, "completion powershell": {}, "completion zsh": {},
 
 	"serve": {need: notRun}, "serve config": {need: notRun}, "demo": {need: notRun}, "init": {need: notRun}, "doctor": {need: notRun},
@@ -237,7 +237,8 @@ func TestI26EveryCommandHasItsEffectInEveryCloneOrSaysWhyNot(t *testing.T) {
 			if row.need == needsPreview || row.need == needsCommit && c.Flags().Lookup("dry-run") != nil {
 				s.checkPreview(c, place, dir, commit)
 			}
-			if _, err := os.Stat(filepath.Join(dir, "state")); err == nil && place != onHost {
+			stored, _ := os.ReadDir(filepath.Join(dir, "state")) // a snapshot is no state, although it lies in that directory
+			if slices.ContainsFunc(stored, func(e os.DirEntry) bool { return e.Name() != "backups" }) && place != onHost {
 				t.Fatalf("%q has created a state in %s", c.Path, place)
 			}
 		}

@@ -31,6 +31,7 @@ func TestTheHolderOfTheVIPGetsItsAPIServerLastAndHandsTheVIPOverFirst(t *testing
 	turns := map[string]int{}
 	for _, e := range eventsOf(t, r.out) {
 		switch {
+		case e.Node == "": // the path of the snapshot has the name of this test
 		case strings.Contains(e.Message, "VIP"):
 			moved = append(moved, e.Node)
 		case e.State == "Upgrading" && strings.Contains(e.Message, "kube-apiserver"):
