@@ -67,11 +67,15 @@ func adviseSharing(bundle string, s bundlefile.Storage) string {
 
 // refuseOutdatedBundle keeps a rotation from going on at a stage that the nodes have left.
 func (s *session) refuseOutdatedBundle() error {
-	for _, o := range bundlefile.FindOutdated(s.config.Inventory, s.selected) {
-		if !o.Replaced { // the remedy follows the error
-			return &statusError{exitRefused, rootForReports(o.Files[0].Path) + " is missing"}
-		}
-		return &statusError{exitRefused, fmt.Sprintf("%s is older than its recovery copy: pull, or run `%s`; then run this command again", rootForReports(o.Files[0].Path), o.RestoreCommand())}
+	outdated := bundlefile.FindOutdated(s.config.Inventory, s.selected)
+	if len(outdated) == 0 {
+		return nil
 	}
-	return nil
+
+	o := outdated[0]
+	if !o.Replaced { // the remedy follows the error
+		return &statusError{exitRefused, rootForReports(o.Files[0].Path) + " is missing"}
+	}
+
+	return &statusError{exitRefused, fmt.Sprintf("%s is older than its recovery copy: pull, or run `%s`; then run this command again", rootForReports(o.Files[0].Path), o.RestoreCommand())}
 }
