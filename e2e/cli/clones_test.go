@@ -50,7 +50,7 @@ var cloneRows = map[string]struct {
 	"upgrade": {needsCommit, "--to " + patched, exitRefused}, "reboot": {needsCommit, "--node node-02", exitRefused},
 	"remove": {needsCommit, "node-02", exitRefused}, "wipe": {needsCommit, "node-02 --disk vda", exitRefused},
 	"config apply": {needsCommit, "", exitRefused}, "cluster bootstrap": {needsCommit, "", exitUsage},
-	"cluster defrag": {needsCommit, "", exitRefused}, "cluster restore": {needsCommit, "", exitUsage},
+	"cluster defrag": {needsCommit, "", exitRefused}, "cluster restore": {needsCommit, "", exitRefused},
 	"cluster rotate": {needsNothing, "", exitUsage}, // this cluster has no bundle; the tests of rotations have clones
 	"resume":         {needsCommit, "", exitDone}, "release": {needsCommit, "node-02", exitDone},
 	"plan": {needsPreview, "", exitDone},
