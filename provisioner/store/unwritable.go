@@ -74,7 +74,8 @@ func isDiskFull(file string) bool {
 	return free*uint64(disk.Bsize) < leastFree //nolint:gosec // a size is not negative
 }
 
-// unstoredEvents wait in memory until the state can be written again.
+// unstoredEvents wait in memory until the state can be written again. The mutex is never held during a commit,
+// because concurrent events share one.
 type unstoredEvents struct {
 	mutex  sync.Mutex
 	events []Event
@@ -90,14 +91,14 @@ func (s *Store) TellOrKeep(e Event) error {
 		return s.Tell(e)
 	}
 
-	s.unstored.mutex.Lock()
-	defer s.unstored.mutex.Unlock()
-
-	if len(s.unstored.events) == 0 {
+	if len(s.Unstored()) == 0 {
 		if err := s.Tell(e); err == nil || s.writeFailure.Load() == nil {
 			return err
 		}
 	}
+
+	s.unstored.mutex.Lock()
+	defer s.unstored.mutex.Unlock()
 
 	if len(s.unstored.events) >= maxUnstored {
 		return fmt.Errorf("%d events already wait for the state %s", maxUnstored, s.path)
@@ -116,31 +117,47 @@ func (s *Store) Unstored() []Event {
 	return slices.Clone(s.unstored.events)
 }
 
-// Recover tries a state again after a failed write, and stores the events that wait.
+// Recover tries a state again after a failed write, and stores the events that wait. Only one goroutine may call it.
 func (s *Store) Recover() error {
-	s.unstored.mutex.Lock()
-	defer s.unstored.mutex.Unlock()
-
 	failure := s.writeFailure.Load()
-	if failure == nil {
-		return nil
-	}
-
-	if err := s.tryLargeWrite(); err != nil {
-		return err
-	}
-
-	for len(s.unstored.events) > 0 {
-		if err := s.Tell(s.unstored.events[0]); err != nil {
+	if failure != nil {
+		if err := s.tryLargeWrite(); err != nil {
 			return err
 		}
+	}
 
-		s.unstored.events = s.unstored.events[1:]
+	// An event leaves the list before its commit, so that no webhook finds it in both places.
+	for e, found := s.unstored.takeFirst(); found; e, found = s.unstored.takeFirst() {
+		if err := s.Tell(e); err != nil {
+			s.unstored.putBack(e)
+
+			return err
+		}
 	}
 
 	s.writeFailure.CompareAndSwap(failure, nil)
 
 	return nil
+}
+
+func (u *unstoredEvents) takeFirst() (e Event, found bool) {
+	u.mutex.Lock()
+	defer u.mutex.Unlock()
+
+	if len(u.events) == 0 {
+		return e, false
+	}
+
+	e, u.events = u.events[0], u.events[1:]
+
+	return e, true
+}
+
+func (u *unstoredEvents) putBack(e Event) {
+	u.mutex.Lock()
+	defer u.mutex.Unlock()
+
+	u.events = slices.Insert(u.events, 0, e)
 }
 
 // tryLargeWrite needs new pages. On a full disk, a small write succeeds whenever it finds some that the file has freed.
