@@ -103,7 +103,7 @@ var linksOfOthers = map[string][]string{
 cluster: {etcd: {advertisedSubnets: [10.0.0.0/24]}, apiServer: {admissionControl: {$patch: delete}}}`},
 	"v1.14": {
 		inKind("SysctlConfig", `params: {vm.nr_hugepages: "512"}`), "cluster: {etcd: {advertisedSubnets: [10.0.0.0/24]}}", inKind("KubeFlannelCNIConfig", "$patch: delete"),
-		inKind("KubeInlineManifestConfig", "name: x\nmanifest: 'kind: Namespace'"), inKind("HostnameConfig", "$patch: delete"), inKind("HostnameConfig", "hostname: nNUMBER.example.net"),
+		inKind("KubeInlineManifestConfig", "name: x\nmanifest: 'kind: Namespace # hunter1'"), inKind("HostnameConfig", "$patch: delete"), inKind("HostnameConfig", "hostname: nNUMBER.example.net"),
 		inKind("LinkAliasConfig", `name: a`+"\n"+`selector: {match: 'mac(link.permanent_addr) == "0c:c4:7a:00:01:0NUMBER"'}`),
 		inKind("BondConfig", "name: bond0\nlinks: [a, enx0cc47a00020NUMBER]\nbondMode: 802.3ad\nmtu: 9000"),
 		inKind("VLANConfig", "name: bond0.40\nvlanID: 40\nparent: bond0\naddresses: [{address: 10.0.0.NUMBER/24}]\nroutes: [{gateway: 10.0.0.254}]"),
