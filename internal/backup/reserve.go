@@ -7,7 +7,8 @@ import (
 	"syscall"
 
 	"github.com/dustin/go-humanize"
-	"golang.org/x/sys/unix"
+
+	"github.com/talos-provision/provision/internal/util/platform"
 )
 
 const (
@@ -19,16 +20,12 @@ const (
 
 // measureRoom returns how many bytes a folder can take before the reserve. It is negative if that is in use already.
 func measureRoom(dir string) int64 {
-	var disk unix.Statfs_t
-	if unix.Statfs(dir, &disk) != nil || disk.Blocks == 0 { // some network file systems report no size, so only a write can tell
+	disk, err := platform.MeasureDisk(dir)
+	if err != nil || disk.Size == 0 { // only a write can tell
 		return math.MaxInt64
 	}
 
-	block := uint64(disk.Bsize) //nolint:gosec // it is not negative
-	reserve := min(disk.Blocks*block/10, maxReserve)
-	free := min(disk.Bavail*block, math.MaxInt64)
-
-	return int64(free) - int64(reserve) //nolint:gosec // both are limited above
+	return disk.Free - min(disk.Size/10, maxReserve)
 }
 
 func checkRoom(room, needed int64) error {

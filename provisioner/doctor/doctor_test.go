@@ -222,7 +222,7 @@ func TestFoldersMustHaveRoom(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		dir           string
-		least, little uint64
+		least, little int64
 		want          Result
 	}{
 		"there":            {dir, 0, 0, OK},

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/talos-provision/provision/internal/util/platform"
 	"github.com/talos-provision/provision/pxe"
 	"github.com/talos-provision/provision/pxe/assets"
 	"github.com/talos-provision/provision/pxe/bootfile"
@@ -57,7 +58,7 @@ func checkState(_ context.Context, h *host) []Finding {
 
 // room reports whether a folder can be written to, and how much space it has. The folder need not
 // exist yet.
-func room(dir string, least, little uint64, setting string) Finding {
+func room(dir string, least, little int64, setting string) Finding {
 	existing, err := nearest(dir)
 	if err != nil {
 		return fail(dir, err.Error(), "choose another directory with "+setting)
@@ -69,12 +70,12 @@ func room(dir string, least, little uint64, setting string) Finding {
 		}
 		return f
 	}
-	var disk unix.Statfs_t
-	if err := unix.Statfs(existing, &disk); err != nil {
-		return fail(dir, fmt.Sprintf("read the free space of %s: %v", existing, err), "choose another directory with "+setting)
+	disk, err := platform.MeasureDisk(existing)
+	if err != nil {
+		return fail(dir, fmt.Sprintf("read the free space: %v", err), "choose another directory with "+setting)
 	}
-	free := disk.Bavail * uint64(disk.Bsize) //nolint:gosec // a block size is not negative
-	message := assets.Bytes(int64(free)) + " free"
+	free := disk.Free
+	message := assets.Bytes(free) + " free"
 	switch {
 	case free < least:
 		return fail(dir, message, "free up space, or choose another directory with "+setting)

@@ -4,12 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/talos-provision/provision/internal/util/platform"
 )
 
 // watchedDB remembers that a commit has failed, as on a full disk. Reads still work then, so nothing else would show it.
@@ -61,17 +62,9 @@ func (s *Store) Writable() error {
 func isDiskFull(file string) bool {
 	const leastFree = 64 << 10
 
-	var disk syscall.Statfs_t
-	if syscall.Statfs(file, &disk) != nil || disk.Blocks == 0 { // some network file systems report no size
-		return false
-	}
+	disk, err := platform.MeasureDisk(file)
 
-	free := disk.Bavail
-	if os.Geteuid() == 0 {
-		free = disk.Bfree
-	}
-
-	return free*uint64(disk.Bsize) < leastFree //nolint:gosec // a size is not negative
+	return err == nil && disk.Size > 0 && disk.Writable < leastFree
 }
 
 // unstoredEvents wait in memory until the state can be written again. The mutex is never held during a commit,

@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 
-	"golang.org/x/sys/unix"
+	"github.com/talos-provision/provision/internal/util/platform"
 )
 
 // maxFile limits the size of a boot file, in bytes. The largest real ones are ISOs with many
@@ -130,12 +129,8 @@ func diskUsage(dir string, skip func(path string) bool) (int64, error) {
 }
 
 func freeSpace(dir string) (int64, error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
-	}
-	free := s.Bavail * uint64(s.Bsize) //nolint:gosec // block sizes are positive
-	return int64(min(free, math.MaxInt64/2)), nil
+	disk, err := platform.MeasureDisk(dir)
+	return disk.Free, err
 }
 
 // Bytes formats a size for people, such as 98.3 MiB.
