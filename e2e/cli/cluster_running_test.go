@@ -182,3 +182,16 @@ func TestCommandsOfARunningClusterSayWhatTheyMiss(t *testing.T) {
 		t.Error("a file was written, although there is no kubeconfig")
 	}
 }
+
+func TestI31AClusterWhoseConfigsCannotBeComparedIsNotCalledInSync(t *testing.T) {
+	t.Parallel()
+
+	s := newCredentialSite(t, 0)
+	writeFile(t, s.path(".gitignore"), "/patches/secret.yaml\n")
+	bootedSite{t, folderOf(s.Fleet)}.put("patches/plain.yaml", "# none\n")
+	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "../../p.yaml]", "../../patches/]")
+
+	if r := s.provision("cluster", "health", "prod"); !strings.Contains(r.out, "is healthy") || strings.Contains(r.out, "in sync") {
+		t.Errorf("without one of its patches:\n%s%s", r.out, r.err)
+	}
+}

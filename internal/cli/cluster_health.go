@@ -35,7 +35,7 @@ known to be unhealthy; with --timeout, it waits for a recovery. -o wide lists ev
 check and certificate. On a host that lacks the cluster's keys, health shows the daemon's
 verdict, which omits Talos' own check.
 
-Exit status: 0 healthy and in sync; 1 unhealthy, unknown or drifted; 2 usage,
+Exit status: 0 healthy, and no drift was found; 1 unhealthy, unknown or drifted; 2 usage,
 configuration or inventory error.`,
 		Example: `  provision cluster health k8s-prod
   provision cluster health k8s-prod -o wide
@@ -194,7 +194,7 @@ func (a *app) printHealthReport(report diagnosedReport, asJSON bool) error {
 		if n.Config != nil {
 			diffs = append(diffs, *n.Config)
 		}
-		if n.Config != nil && n.Config.Unknown != "" && len(n.Problems) == 0 {
+		if isUncompared(n) && len(n.Problems) == 0 {
 			say(a.errOut, "warning: the machine config of %s was not compared: %s\n", n.Node, n.Config.Unknown)
 		}
 	}
@@ -207,6 +207,8 @@ func (a *app) printHealthReport(report diagnosedReport, asJSON bool) error {
 	}
 	return tell(a.out, "%s %s (nodes with problems: %d of %d)\n", subject, verdict, len(ailing(report.Nodes)), len(report.Nodes))
 }
+
+func isUncompared(n health.Node) bool { return n.Config != nil && n.Config.Unknown != "" }
 
 func (a *app) describeHealth(report diagnosedReport) string {
 	verdict := map[health.Status]string{health.Healthy: "healthy", health.Unhealthy: "unhealthy", health.Unknown: "of unknown health"}[report.Status]
@@ -222,6 +224,8 @@ func (a *app) describeHealth(report diagnosedReport) string {
 		verdict += ", and only in sync with your outdated clone"
 	case report.Healthy && len(report.Removed) > 0:
 		verdict += ", but the inventory still asks for a removed node"
+	case report.Healthy && slices.ContainsFunc(report.Nodes, isUncompared):
+		verdict += ", but not every config could be compared"
 	case report.Healthy:
 		verdict += " and in sync"
 	}
