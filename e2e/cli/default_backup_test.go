@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,7 +10,10 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/e2e/internal/undertest"
+	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/internal/backup/agekeys"
+	"github.com/talos-provision/provision/internal/cli"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -127,4 +131,42 @@ func TestASnapshotFromBeforeARotationIsRestoredWithTheNewBundleAlone(t *testing.
 	if data := s.report().Data; data != "backed up" {
 		t.Errorf("etcd has %q", data)
 	}
+}
+
+func TestAnEncryptedBundleOpensTheSnapshotsOfItsPlainForm(t *testing.T) {
+	t.Parallel()
+
+	site, keys := newCredentialSite(t, 0), needs.NewKeys(t)
+	s := restoreSite{upgradeSite: site.upgradeSite}
+
+	s.StoreData("prod", "backed up")
+	s.backup("take", "prod").says(t, exitDone)
+	s.StoreData("prod", "newer")
+
+	keys.Encrypt(t, site.path(rotatedBundle))
+
+	env := []string{"SOPS_AGE_KEY_FILE=" + keys.KeyFile, "PATH=" + filepath.Dir(keys.Program) + ":" + os.Getenv("PATH")}
+	bootedSite{t, folderOf(s.Fleet)}.apart(env, "cluster", "restore", "prod", "--accept-data-loss", "--yes").says(t, exitDone)
+
+	if data := s.report().Data; data != "backed up" {
+		t.Errorf("etcd has %q", data)
+	}
+}
+
+func TestI9TheKeyOfTheSnapshotsOnlyGoesIntoAPipe(t *testing.T) {
+	t.Parallel()
+
+	s := newBootedSite(t)
+	s.init(plainAnswers).says(t, exitDone)
+
+	args := []string{"cluster", "backup", "key", "prod", "--config", s.path("provision.yaml")}
+
+	terminal, person := undertest.OpenAgreeingTerminal(t)
+	defer func() { _, _ = terminal.Close(), person.Close() }()
+
+	if status := cli.Run(t.Context(), args, cli.Caller{Out: terminal, ErrOut: io.Discard}); status != exitUsage {
+		t.Errorf("on a terminal, the status is %d", status)
+	}
+
+	provision(t, args...).says(t, exitDone, "PRIVATE KEY")
 }

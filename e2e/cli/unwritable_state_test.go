@@ -54,16 +54,15 @@ func (i *inbox) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	i.mutex.Lock()
 	defer i.mutex.Unlock()
 
-	if strings.HasPrefix(message.Type, "node.") {
-		i.messages = append(i.messages, message.Type+" "+message.Data.Node)
-	}
+	i.messages = append(i.messages, message.Type+" "+message.Data.Node)
 }
 
-func (i *inbox) list() []string {
+// list returns the messages whose type has a prefix.
+func (i *inbox) list(prefix string) []string {
 	i.mutex.Lock()
 	defer i.mutex.Unlock()
 
-	return slices.Clone(i.messages)
+	return slices.DeleteFunc(slices.Clone(i.messages), func(m string) bool { return !strings.HasPrefix(m, prefix) })
 }
 
 func TestI31ADaemonThatCannotWriteSaysSoAndStillReportsADeadNode(t *testing.T) {
@@ -77,7 +76,7 @@ func TestI31ADaemonThatCannotWriteSaysSoAndStillReportsADeadNode(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "secret")
 	writeFile(t, secret, "whsec_"+strings.Repeat("A", 44))
 
-	s := probedSite(t, fleet.Config{}, "webhooks:\n- url: "+receiver.URL+"\n  secretFile: "+secret+"\n")
+	s := probedSite(t, fleet.Config{}, "backup: {interval: 2s}\nwebhooks:\n- url: "+receiver.URL+"\n  secretFile: "+secret+"\n")
 	d, first, second := startDaemon(t, s.Fleet), s.Machines()[3], s.Machines()[4]
 	d.untilHealth(lifecycle.Healthy, s.Machines()...)
 
@@ -91,11 +90,12 @@ func TestI31ADaemonThatCannotWriteSaysSoAndStillReportsADeadNode(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		d.until("the webhook", func() bool { return slices.Contains(got.list(), "node.down "+m.Name) })
+		d.until("the webhook", func() bool { return slices.Contains(got.list("node."), "node.down "+m.Name) })
 	}
 
 	d.limitFiles(0)
 	cut(first)
+	d.until("the webhook of the backup", func() bool { return len(got.list("backup.failed")) > 0 })
 
 	health, err := d.Ready(t.Context())
 	failed := slices.IndexFunc(health.Checks, func(c web.Check) bool { return c.Name == web.StateCheck && !c.OK })
@@ -110,8 +110,8 @@ func TestI31ADaemonThatCannotWriteSaysSoAndStillReportsADeadNode(t *testing.T) {
 	d.until("the daemon to be ready", d.isReady)
 	cut(second)
 
-	if want := []string{"node.down " + first.Name, "node.down " + second.Name}; !slices.Equal(got.list(), want) || reachable() != 1 {
-		t.Errorf("the receiver has %q, want %q", got.list(), want)
+	if want := []string{"node.down " + first.Name, "node.down " + second.Name}; !slices.Equal(got.list("node."), want) || reachable() != 1 {
+		t.Errorf("the receiver has %q, want %q", got.list("node."), want)
 	}
 
 	if got, want := d.healthEvents(), []string{first.Name + " Down", second.Name + " Down"}; !slices.Equal(got, want) {
