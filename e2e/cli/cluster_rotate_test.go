@@ -145,7 +145,7 @@ func (s *rotationSite) loseWorkingTree() {
 	dir, pass := folderOf(s.Fleet), s.pass()
 	clitest.RunGit(s.t, dir, "clean", "-fdx", "generated") // the emulated machines are beside it
 	clitest.RunGit(s.t, dir, "checkout", "generated")
-	clitest.RunRemedy(s.t, dir, s.rotate(exitRefused).err, "cp ")
+	clitest.RunLines(s.t, dir, clitest.FindPrintedSteps(s.rotate(exitRefused).err, "cp")...)
 	s.wantPass(pass)
 }
 

@@ -55,14 +55,14 @@ func (s *ownHome) cleanAndRestore(line string, files ...string) {
 		before[file] = textOf(s.t, s.path(file))
 	}
 
-	clitest.RunGit(s.t, s.dir, "clean", "-xdf", "configs")
+	clitest.RunGit(s.t, s.dir, "clean", "-xdf", "--exclude", "state")
 
 	r := s.run(line)
 	if r.status == exitDone || clitest.Exists(s.path(files[0])) {
 		s.t.Fatalf("%s works without the secrets:\n%s%s", line, r.out, r.err)
 	}
 
-	clitest.RunRemedy(s.t, s.dir, r.err, "cp ", "mkdir ")
+	clitest.RunLines(s.t, s.dir, clitest.FindPrintedSteps(r.err, "cp")...)
 
 	for file, want := range before {
 		if info, err := os.Stat(s.path(file)); err != nil || info.Mode().Perm() != 0o600 || textOf(s.t, s.path(file)) != want {
@@ -93,7 +93,7 @@ func TestI25NewSecretsSurviveGitCleanAndTheLossOfTheCheckout(t *testing.T) {
 
 	clone := t.TempDir()
 	clitest.RunGit(t, s.dir, "clone", ".", clone)
-	clitest.RunRemedy(t, clone, s.run("config render n-1 --inventory "+clone+"/nodes").err, "cp ")
+	clitest.RunLines(t, clone, clitest.FindPrintedSteps(s.run("config render n-1 --inventory "+clone+"/nodes").err, "cp")...)
 
 	if textOf(t, filepath.Join(clone, plainBundle)) != textOf(t, s.path(plainBundle)) {
 		t.Error("the clone has got other secrets")
@@ -149,13 +149,13 @@ func TestI25ABundleFromAnotherHostGetsACopyAtItsFirstUse(t *testing.T) {
 func TestI25EncryptingABundleEncryptsItsRecoveryCopy(t *testing.T) {
 	t.Parallel()
 
-	s, keys := newSiteWithoutSecrets(t), needs.NewKeys(t)
+	s, keys := newSiteWithoutSecrets(t).withBMCPassword(), needs.NewKeys(t)
 	s.env = append(s.env, "SOPS_AGE_KEY_FILE="+keys.KeyFile, "PATH="+filepath.Dir(keys.Program)+":"+os.Getenv("PATH"))
 	s.run("cluster init prod --sops=false "+plainAnswers).says(t, exitDone)
 
 	s.run("init --sops").says(t, exitDone)
 
-	copies, _ := filepath.Glob(filepath.Join(s.home, ".local/state/provision/secrets/prod/*/*.yaml"))
+	copies, _ := filepath.Glob(filepath.Join(s.home, ".local/state/provision/secrets/prod/*/*-*"))
 	if len(copies) != 1 || textOf(t, copies[0]) != textOf(t, s.path("configs/prod/secrets.sops.yaml")) {
 		t.Errorf("want the encrypted bundle as the only copy, got %q", copies)
 	}
@@ -234,7 +234,7 @@ func TestI25ATrackedCredentialIsReportedAndStillUsed(t *testing.T) {
 
 	r := s.run("config render n-1 --out " + filepath.Join(t.TempDir(), "n-1.yaml"))
 	r.says(t, exitDone)
-	clitest.RunRemedy(t, s.dir, r.err, "git ")
+	clitest.RunLines(t, s.dir, clitest.FindPrintedSteps(r.err, "git")...)
 	commitSecrets(t, s.dir, ".")
 
 	if clitest.RunGit(t, s.dir, "ls-files", plainBundle) != "" || !clitest.Exists(s.path(plainBundle)) {
@@ -252,7 +252,7 @@ func TestI25ANewPatchWithACredentialStaysOutOfGitAndHasACopy(t *testing.T) {
 
 	secret := map[string]string{
 		"registry.yaml": "{apiVersion: v1alpha1, kind: RegistryAuthConfig, name: r.example.net, username: a, password: " + markedValue + "}\n",
-		"proxy.yaml":    "machine: {env: {https_proxy: 'http://a:" + markedValue + "@proxy.example.net'}}\n",
+		"proxy.yaml":    proxyWithPassword,
 		"manifest.yaml": "apiVersion: v1alpha1\nkind: KubeInlineManifestConfig\nname: a\nmanifest: |\n" +
 			"  {apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {word: " + markedValue + "}}\n",
 	}
@@ -286,7 +286,7 @@ func TestI25ANewPatchWithACredentialStaysOutOfGitBesideADaemon(t *testing.T) {
 	startDaemon(t, running.Fleet)
 
 	for i, line := range []string{"reload", "config apply --cluster prod --dry-run --no-drain", "plan --cluster prod"} {
-		s.put(fmt.Sprintf("patches/%d.yaml", i), "machine: {env: {https_proxy: 'http://a:"+markedValue+"@proxy.example.net'}}\n")
+		s.put(fmt.Sprintf("patches/%d.yaml", i), proxyWithPassword)
 		s.run(line)
 		commitSecrets(t, s.dir, "patches")
 
@@ -294,6 +294,73 @@ func TestI25ANewPatchWithACredentialStaysOutOfGitBesideADaemon(t *testing.T) {
 			t.Fatalf("git has the password after %s", line)
 		}
 	}
+}
+
+const proxyWithPassword = "machine: {env: {https_proxy: 'http://a:" + markedValue + "@proxy.example.net'}}\n"
+
+func TestI25APatchThatWasCleanedWithItsGitignoreComesBackIgnored(t *testing.T) {
+	t.Parallel()
+
+	s := newSiteWithoutSecrets(t)
+	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
+	commitSecrets(t, s.dir, ".")
+
+	const kept, deleted = "configs/prod/worker/proxy.yaml", "configs/prod/controlplane/proxy.yaml"
+
+	s.put(kept, proxyWithPassword)
+	s.put(deleted, proxyWithPassword)
+	s.run("inventory validate").says(t, exitDone)
+
+	clitest.RunLines(t, s.dir, "rm -r "+filepath.Dir(deleted))
+	s.run("inventory validate").says(t, exitDone)
+
+	s.cleanAndRestore("config render n-1", plainBundle, kept)
+	commitSecrets(t, s.dir, ".")
+
+	if clitest.Exists(s.path(deleted)) || strings.Contains(clitest.RunGit(t, s.dir, "log", "--patch"), markedValue) {
+		t.Error("a patch that was deleted on purpose is back, or git has the password")
+	}
+}
+
+// withBMCPassword gives a site the password file that init writes.
+func (s *ownHome) withBMCPassword() *ownHome {
+	s.put(".gitignore", "/state\n/bmc-password\n")
+	s.put("bmc-password", markedValue+"\n")
+	s.put("nodes/_defaults.yaml", textOf(s.t, s.path("nodes/_defaults.yaml"))+"bmc: {username: op, passwordFile: bmc-password}\n")
+
+	return s
+}
+
+func TestI25TheBMCPasswordAndAPatchThatWasIgnoredByHandSurviveGitClean(t *testing.T) {
+	t.Parallel()
+
+	s := newSiteWithoutSecrets(t).withBMCPassword()
+	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
+	commitSecrets(t, s.dir, ".")
+	s.cleanAndRestore("config render n-1", plainBundle, "bmc-password")
+
+	const patch = "configs/prod/all/licence.yaml"
+
+	s.put("configs/prod/all/.gitignore", "/licence.yaml\n")
+	s.put(patch, "machine: {env: {LICENCE: "+markedValue+"}}\n")
+	s.run("inventory validate").says(t, exitDone)
+	commitSecrets(t, s.dir, ".")
+	s.cleanAndRestore("config render n-1", plainBundle, patch)
+}
+
+func TestI25SecretsThatAMigrationMovesSurviveGitClean(t *testing.T) {
+	t.Parallel()
+
+	s := newSiteWithoutSecrets(t)
+	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
+	s.put("nodes/prod/_defaults.yaml", strings.Replace(textOf(t, s.path("nodes/prod/_defaults.yaml")), "versionContract: v1.14", "versionContract: v1.13", 1))
+	s.put("configs/prod/all/.gitignore", "/licence.yaml\n")
+	s.put("configs/prod/all/licence.yaml", "cluster: {scheduler: {env: {LICENCE: "+markedValue+"}}}\n")
+
+	s.run("config migrate --cluster prod --yes").says(t, exitDone)
+	commitSecrets(t, s.dir, ".")
+
+	s.cleanAndRestore("config render n-2", plainBundle, "configs/prod/controlplane/licence.yaml")
 }
 
 func TestI25ACloneThatTriesSopsLeavesTheCopyOfAPlainCheckoutAlone(t *testing.T) {

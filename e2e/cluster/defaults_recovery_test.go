@@ -2,7 +2,7 @@ package cluster_test
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"regexp"
 	"testing"
 	"time"
@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/internal/lab"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
+	"github.com/talos-provision/provision/internal/testutil/clitest"
 )
 
 func TestI31TheReadmesClusterOfRealTalosSurvivesTheLossOfEtcdAndOfItsIgnoredFiles(t *testing.T) {
@@ -38,8 +39,11 @@ func TestI31TheReadmesClusterOfRealTalosSurvivesTheLossOfEtcdAndOfItsIgnoredFile
 		enter(l, "git init -q && git add -A && git -c user.name=Ada -c user.email=ada@example.com commit -qm 'Create k8s-prod' && git clean -xdf")
 		loseEtcd(t, l, rack)
 
-		followPrinted(t, l, "provision cluster health k8s-prod", `cp \S+ \S+`)
-		followPrinted(t, l, "provision cluster health k8s-prod", `provision cluster restore k8s-prod.*`)
+		for _, line := range clitest.FindPrintedSteps(readHealth(l), "cp") {
+			enter(l, line)
+		}
+
+		enter(l, awaitAdvisedRestore(l))
 
 		enter(l, "provision cluster kubeconfig k8s-prod")
 		l.AwaitReady(kubeconfig, 3, 1)
@@ -72,16 +76,18 @@ func loseEtcd(t *testing.T, l *taloslab.Lab, rack *taloslab.Rack) {
 	}
 }
 
-// followPrinted repeats a command until it prints a line like step, and then types that line.
-func followPrinted(t *testing.T, l *taloslab.Lab, command, step string) {
-	t.Helper()
+func readHealth(l *taloslab.Lab) string {
+	return l.Type("export TERM=dumb; provision cluster health k8s-prod; true", commandTime, nil)
+}
 
-	printed, line := regexp.MustCompile(`(?m)^ +(?:next: )?(`+step+`)$`), ""
+var advisedRestore = regexp.MustCompile(`next: (provision cluster restore .*)`)
 
+// awaitAdvisedRestore returns the printed command. The nodes have to start before the diagnosis can know that their data is gone.
+func awaitAdvisedRestore(l *taloslab.Lab) (line string) {
 	l.Await(10*time.Minute, func(context.Context) error {
-		match := printed.FindStringSubmatch(l.Type("export TERM=dumb; "+command+"; true", commandTime, nil))
+		match := advisedRestore.FindStringSubmatch(readHealth(l))
 		if match == nil {
-			return fmt.Errorf("%s prints no step like %s", command, step)
+			return errors.New("the next step is no restore")
 		}
 
 		line = match[1]
@@ -89,5 +95,5 @@ func followPrinted(t *testing.T, l *taloslab.Lab, command, step string) {
 		return nil
 	})
 
-	enter(l, line)
+	return line
 }

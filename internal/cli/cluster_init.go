@@ -257,6 +257,7 @@ func (s *session) reviewConfigs(c *clusterAnswers) (talosconfigFails bool, _ err
 	if err != nil {
 		return false, err
 	}
+	s.syncRecoveryCopies(s.config.Inventory, tree.Nodes) // the cluster's other files now have a bundle to be kept with
 	open := layout.Names(c.withoutDisk())
 	members := slices.DeleteFunc(tree.Nodes, func(n inventory.Node) bool { return n.Cluster != c.Name })
 	installs := slices.DeleteFunc(slices.Clone(members), func(n inventory.Node) bool { return !n.Install || slices.Contains(open, n.Name) })

@@ -72,10 +72,11 @@ func (s *session) refuseOutdatedBundle() error {
 		return nil
 	}
 
-	o := outdated[0]
-	if !o.Replaced { // the remedy follows the error
-		return &statusError{exitRefused, rootForReports(o.Files[0].Path) + " is missing"}
+	// The commands that restore it are printed beside this error.
+	problem := " is missing"
+	if outdated[0].Replaced {
+		problem = " is older than its recovery copy: pull or restore it, and run this command again"
 	}
 
-	return &statusError{exitRefused, fmt.Sprintf("%s is older than its recovery copy: pull, or run `%s`; then run this command again", rootForReports(o.Files[0].Path), o.RestoreCommand())}
+	return &statusError{exitRefused, rootForReports(outdated[0].Files[0].Path) + problem}
 }

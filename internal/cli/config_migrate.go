@@ -13,6 +13,7 @@ import (
 	"github.com/talos-provision/provision/internal/setup/migrate"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/inventory"
 )
 
 func configMigrateCommand(a *app) *cobra.Command {
@@ -77,6 +78,10 @@ func (a *app) configMigrate(ctx context.Context, dryRun bool) error {
 			return err
 		}
 		s.meanwhile(progress, func() { err = plan.Write(ctx) })
+
+		if tree, _, errTree := inventory.Load(s.config.Inventory); err == nil && errTree == nil { // secrets may have moved to new files
+			s.syncRecoveryCopies(s.config.Inventory, tree.Nodes)
+		}
 	}
 	switch {
 	case err != nil:

@@ -16,13 +16,14 @@ import (
 	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/gitignore"
 	"github.com/talos-provision/provision/internal/setup/protection"
-	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // credentialFlags name a file with a credential, in every command that has them.
-var credentialFlags = []string{"identity", "kubeconfig", "password-file", "secrets", "talosconfig", "token-file"}
+var credentialFlags = []string{
+	"bmc-password-file", "git-token-file", "identity", "kubeconfig", "password-file", "secrets", "ssh-key", "talosconfig", "token-file",
+}
 
 // credentialsOfCall returns the files that the command line and the environment name.
 func credentialsOfCall(c *cobra.Command) []string {
@@ -78,40 +79,32 @@ func (a *app) keepReadOutOfGit(ctx context.Context, files []string) {
 	}
 }
 
-// keepPatchesOutOfGit does the same for a new patch with a credential. Since git then lacks it, it gets a recovery copy.
+// keepPatchesOutOfGit does the same for a new patch with a credential.
 func (a *app) keepPatchesOutOfGit(ctx context.Context, dir string, nodes []inventory.Node) {
-	readers := bundlefile.FindPatches(dir, nodes)
+	patches := slices.Collect(maps.Keys(bundlefile.FindPatches(dir, nodes)))
 
-	for project, files := range a.groupByProject(slices.Collect(maps.Keys(readers))) {
+	for project, files := range a.groupByProject(patches) {
 		tracked, untracked := protection.Exposed(ctx, project, files)
+
 		a.reportAddedCredentials(protection.Edited(ctx, project, tracked))
-
-		var secret []string
-
-		for _, file := range untracked {
-			content, _ := fileset.Read(file) // whoever needs it reports that
-			if !canonical.HasCredential(content) {
-				continue
-			}
-
-			secret = append(secret, file)
-
-			if err := bundlefile.KeepBeside(dir, readers[file], []fileset.File{{Path: file, After: content, Secret: true}}); err != nil {
-				say(a.errOut, "warning: %v\n", err)
-			}
-		}
-
-		a.ignoreCredentials(secret)
+		a.ignoreCredentials(slices.DeleteFunc(untracked, func(file string) bool { return !hasCredential(file) }))
 	}
+}
+
+func hasCredential(patch string) bool {
+	content, _ := fileset.Read(patch) // whoever needs it reports that
+
+	return canonical.HasCredential(content)
 }
 
 // reportAddedCredentials is for tracked patches, which no line in .gitignore can protect.
 func (a *app) reportAddedCredentials(edited []string) {
 	for _, file := range edited {
-		content, _ := fileset.Read(file) // whoever needs it reports that
-		_, committed := checkout.Committed(file)
+		if !hasCredential(file) {
+			continue
+		}
 
-		if canonical.HasCredential(content) && !canonical.HasCredential(committed) {
+		if _, committed := checkout.Committed(file); !canonical.HasCredential(committed) {
 			say(a.errOut, "warning: your next commit would have a credential in plain text, in %s. "+
 				"Move it to a new patch, which is then kept out of git, or encrypt the file with sops.\n", rootForReports(file))
 		}
@@ -191,12 +184,6 @@ func (a *app) reportTracked(project string, files []string) {
 		names[i], _ = filepath.Rel(project, file) // it is in the project
 	}
 
-	untrack := wording.Command(slices.Concat([]string{"git", "-C", project, "rm", "--cached", "--"}, names)...)
-
-	// Without these lines, the next `git add -A` would take the files again. The empty one ends a last line that lacks its break.
-	patterns := strings.Split(strings.TrimSuffix(gitignore.MissingLines(nil, names...), "\n"), "\n")
-	ignore := wording.Command(slices.Concat([]string{"printf", `%s\n`, ""}, patterns)...)
-
 	say(a.errOut, "warning: git has secrets in plain text. Replace those that were pushed. Encrypt the files with sops, or take them out of git:\n")
-	say(a.errOut, "  %s && %s >>%s\n", untrack, ignore, wording.Command(filepath.Join(project, ".gitignore")))
+	say(a.errOut, "  %s\n  %s\n", protection.UntrackCommand(project, names...), gitignore.AddCommand(project, names...))
 }

@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/setup/bundlefile"
-	"github.com/talos-provision/provision/internal/setup/fileset"
-	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -29,11 +27,24 @@ func (a *app) copyEditedSecrets(dir string) {
 	}
 }
 
-// compareRecoveryCopies keeps the copies up to date, and finds the files that they have to bring back.
-func (a *app) compareRecoveryCopies(ctx context.Context, dir string, nodes []inventory.Node) {
-	if err := bundlefile.Refresh(dir, nodes); err != nil {
+func (a *app) syncRecoveryCopies(dir string, nodes []inventory.Node) {
+	if a.command == nil || a.completing || a.command.Name() == "serve" { // a daemon's secrets are copies already
+		return
+	}
+
+	created, err := bundlefile.Sync(dir, nodes)
+	if err != nil {
 		say(a.errOut, "warning: %v\n", err)
 	}
+
+	for _, copies := range created {
+		say(a.errOut, "wrote a recovery copy of the cluster's secrets to %s\n", copies)
+	}
+}
+
+// compareRecoveryCopies keeps the copies up to date, and finds the files that they have to bring back.
+func (a *app) compareRecoveryCopies(ctx context.Context, dir string, nodes []inventory.Node) {
+	a.syncRecoveryCopies(dir, nodes)
 
 	found := bundlefile.FindOutdated(dir, nodes)
 
@@ -53,7 +64,7 @@ func (a *app) compareRecoveryCopies(ctx context.Context, dir string, nodes []inv
 // adviseOnLostSecrets follows the errors about the missing files with their remedy.
 func (a *app) adviseOnLostSecrets() {
 	// A command that only asks the state or a daemon has not read the inventory.
-	if c := a.loaded.Load(); c != nil && a.lostSecrets.Load() == nil && !a.completing && !a.flags.noExec && bundlefile.LacksBundle(c.Inventory) {
+	if c := a.loaded.Load(); c != nil && a.lostSecrets.Load() == nil && !a.completing && !a.flags.noExec && bundlefile.LacksFile(c.Inventory) {
 		if tree, _, err := inventory.Load(c.Inventory); err == nil {
 			a.compareRecoveryCopies(context.Background(), c.Inventory, tree.Nodes)
 		}
@@ -85,12 +96,7 @@ func (a *app) adviseOnLostSecrets() {
 }
 
 func (a *app) printRestore(ctx context.Context, o bundlefile.Outdated) {
-	say(a.errOut, "  %s\n", o.RestoreCommand())
-
-	for _, f := range o.Files {
-		content, _ := fileset.Read(f.Copy) // one that cannot be read counts as plain text
-		if protection.Of(ctx, f.Path, content).Check(ctx, f.Path) != nil {
-			say(a.errOut, "warning: that copy is not encrypted, and git does not ignore %s: keep it out of your next commit\n", rootForReports(f.Path))
-		}
+	for _, command := range o.RestoreCommands(ctx) {
+		say(a.errOut, "  %s\n", command)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/setup/bundlefile"
 	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/gitignore"
 	"github.com/talos-provision/provision/internal/setup/protection"
@@ -41,11 +40,6 @@ func (a *app) warnOfWorkingTree(ctx context.Context, dir string, nodes []invento
 		return
 	}
 	a.keepReadOutOfGit(ctx, credentialsOfNodes(dir, nodes))
-	if a.command != nil && !a.completing && a.command.Name() != "serve" { // a daemon's secrets are copies already
-		for _, copies := range bundlefile.KeepFirst(dir, nodes) {
-			say(a.errOut, "wrote a recovery copy of the cluster's secrets to %s\n", copies)
-		}
-	}
 	a.keepPatchesOutOfGit(ctx, dir, nodes)
 	a.compareRecoveryCopies(ctx, dir, nodes)
 }

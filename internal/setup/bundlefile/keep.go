@@ -1,9 +1,7 @@
 package bundlefile
 
 import (
-	"bytes"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -11,8 +9,6 @@ import (
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/setup/checkout"
 	"github.com/talos-provision/provision/internal/setup/fileset"
-	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // New has the secrets that a command is about to write for a cluster.
@@ -61,12 +57,7 @@ func (n New) keep() (string, error) {
 	}
 
 	for _, f := range n.Others {
-		name, _ := filepath.Rel(c.Inventory, checkout.Resolved(f.Path)) // both are absolute
-		contents[copyOf(name)] = f.After
-
-		if !slices.Contains(c.Others, name) {
-			c.Others = append(c.Others, name)
-		}
+		c.takeOther(contents, f)
 	}
 
 	if err := c.save(contents); err != nil {
@@ -93,96 +84,18 @@ func (c *copies) takeBundle(contents map[string][]byte, path string, stored []by
 	contents[c.Latest] = stored
 }
 
-// Refresh brings the copies of the bundles up to date with an encryption or a colleague's rotation.
-func Refresh(folder string, nodes []inventory.Node) error {
-	for _, p := range findPairs(folder, nodes) {
-		if p.keys == nil || !p.followsBundle() {
-			continue
-		}
+func (c *copies) takeOther(contents map[string][]byte, f fileset.File) {
+	name := c.nameOf(f.Path)
+	contents[copyOf(name)] = f.After
 
-		contents := map[string][]byte{}
-		p.takeBundle(contents, p.bundle, p.stored, p.keys)
-
-		if err := p.update(contents); err != nil {
-			return err
-		}
+	if !slices.Contains(c.Others, name) {
+		c.Others = append(c.Others, name)
 	}
-
-	return nil
 }
 
-// RefreshOthers does the same for the other files after an edit. It needs no nodes, so that every command can afford it.
-func RefreshOthers(folder string) error {
-	seen := map[string]bool{} // an older directory is that of a former cluster with the same name
+// nameOf returns a path as Others has it.
+func (c *copies) nameOf(path string) string {
+	name, _ := filepath.Rel(c.Inventory, checkout.Resolved(path)) // both are absolute
 
-	for _, c := range listCopies() {
-		if c.Inventory != checkout.Resolved(folder) || seen[c.cluster()] {
-			continue
-		}
-
-		seen[c.cluster()] = true
-
-		if err := c.update(c.changedOthers()); err != nil {
-			return err
-		}
-	}
-
-	return nil
-}
-
-func (c *copies) update(contents map[string][]byte) error {
-	if len(contents) == 0 {
-		return nil
-	}
-
-	if err := c.save(contents); err != nil {
-		return fmt.Errorf("update the recovery copy of the secrets of %s: %w", c.cluster(), err)
-	}
-
-	return nil
-}
-
-// followsBundle reports whether a bundle that differs from its copy may take its place.
-func (p pair) followsBundle() bool {
-	latest, _ := fileset.Read(p.path(p.Latest)) // one that cannot be read is written again
-	if input.Encrypted(latest) && !input.Encrypted(p.stored) {
-		return false
-	}
-
-	// The same keys in another form: a clone that tries sops must not lock the first checkout out of its copy.
-	isOfAnotherCheckout := p.Bundle != checkout.Resolved(p.bundle) && !isMissing(p.Bundle)
-
-	return digestStage(p.keys) != p.Stage || !isOfAnotherCheckout
-}
-
-// changedOthers returns the new content of each copy whose file was edited.
-func (c *copies) changedOthers() map[string][]byte {
-	contents := map[string][]byte{}
-
-	for _, name := range c.Others {
-		copied, err := os.ReadFile(c.path(copyOf(name)))
-		now, _ := input.Config.ReadBytes(filepath.Join(c.Inventory, name)) // without content, the copy stays
-
-		if err == nil && len(now) > 0 && !bytes.Equal(now, copied) {
-			contents[copyOf(name)] = now
-		}
-	}
-
-	return contents
-}
-
-// KeepBeside copies further files with secrets that git ignores, if the cluster of a node has recovery copies.
-func KeepBeside(folder string, n inventory.Node, files []fileset.File) error {
-	if len(findPairs(folder, []inventory.Node{n})) == 0 {
-		return nil
-	}
-
-	keys, err := machineconfig.Source{Inventory: folder}.Bundle(n)
-	if err != nil || keys == nil {
-		return err
-	}
-
-	_, err = New{Cluster: n.Cluster, Inventory: folder, Endpoint: n.ClusterEndpoint, Keys: keys, Others: files}.Keep()
-
-	return err
+	return name
 }

@@ -50,7 +50,7 @@ func TestI25EveryStageSurvivesTheLossOfTheWorkingTree(t *testing.T) {
 			if len(found) != 1 || must(os.Stat(found[0].Files[0].Copy)).Mode().Perm() != 0o600 {
 				t.Fatalf("want one private copy of the stage %q, got %v", next.Rotation.Stage(), found)
 			}
-			clitest.RunRemedy(t, top, found[0].RestoreCommand(), "cp ", "mkdir ")
+			clitest.RunLines(t, top, found[0].RestoreCommands(t.Context())...)
 			if !bytes.Equal(must(os.ReadFile(path)), written) || findOutdated(t, top) != nil {
 				t.Fatalf("the stage %q is not restored", next.Rotation.Stage())
 			}

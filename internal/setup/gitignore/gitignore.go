@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // literal escapes the characters that have a meaning in a pattern.
@@ -23,6 +25,14 @@ func Add(dir string, names ...string) error {
 		return fmt.Errorf("keep %s out of git: %w", strings.Join(names, ", "), err)
 	}
 	return nil
+}
+
+// AddCommand returns the command line that does what Add does. Its empty line ends a last one that lacks its break.
+func AddCommand(dir string, names ...string) string {
+	patterns := strings.Split(strings.TrimSuffix(MissingLines(nil, names...), "\n"), "\n")
+	write := wording.Command(slices.Concat([]string{"printf", `%s\n`, ""}, patterns)...)
+
+	return write + " >>" + wording.Command(filepath.Join(dir, ".gitignore"))
 }
 
 // MissingLines returns the text to append to a .gitignore, so that it covers some files.

@@ -14,7 +14,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/setup/bundlefile"
 	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/internal/setup/sops"
@@ -222,12 +221,6 @@ func unified(path, before, after string, surrounding int) string {
 func (p *Plan) Write(ctx context.Context) error {
 	set := p.fileSet()
 	set.Verify = func() error { return p.result.verify(ctx) }
-
-	created := slices.DeleteFunc(set.Files(), func(f fileset.File) bool { return f.Before != nil })
-	if err := bundlefile.KeepBeside(p.result.Inventory, p.result.realNodes()[0].Node, created); err != nil {
-		return err
-	}
-
 	return set.Write(ctx, p.result.Inventory)
 }
 

@@ -75,8 +75,13 @@ func (l Level) Check(ctx context.Context, file string) error {
 		return fmt.Errorf("%s is not ignored, so %w: remove the line with \"!\" that includes it from .gitignore", file, ErrExposed)
 	}
 	target := checkout.Resolved(file)
-	untrack := wording.Command("git", "-C", filepath.Dir(target), "rm", "--cached", "--", filepath.Base(target))
+	untrack := UntrackCommand(filepath.Dir(target), filepath.Base(target))
 	return fmt.Errorf("%s is tracked, so %w: take it out of git with `%s`, and commit that", file, ErrExposed, untrack)
+}
+
+// UntrackCommand returns the command line that takes files of a folder out of git, and leaves them on the disk.
+func UntrackCommand(dir string, names ...string) string {
+	return wording.Command(slices.Concat([]string{"git", "-C", dir, "rm", "--cached", "--"}, names)...)
 }
 
 // FilterOf returns the name of the filter that may encrypt a file, or "". Git LFS uploads a file as it is.

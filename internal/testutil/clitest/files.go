@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -59,22 +60,48 @@ func Exists(path string) bool {
 	return err == nil
 }
 
-// RunRemedy runs the first command with one of some beginnings that a message has in backquotes or on a line of its own.
+// RunRemedy runs the first command in backquotes that a message has with one of some beginnings.
 func RunRemedy(t *testing.T, dir, message string, beginnings ...string) {
 	t.Helper()
-	for line := range strings.FieldsFuncSeq(message, func(r rune) bool { return r == '`' || r == '\n' }) {
-		line = strings.TrimPrefix(line, "  ")
-		if !slices.ContainsFunc(beginnings, func(b string) bool { return strings.HasPrefix(line, b) }) {
-			continue
+	for line := range strings.SplitSeq(message, "`") {
+		if slices.ContainsFunc(beginnings, func(b string) bool { return strings.HasPrefix(line, b) }) {
+			RunLines(t, dir, line)
+			return
 		}
+	}
+	t.Fatalf("no command begins with %q in:\n%s", beginnings, message)
+}
+
+// printedSteps are the indented lines below a sentence that ends with a colon.
+var printedSteps = regexp.MustCompile(`:\n((?:  (?:cp|mkdir|printf|git) .*\n)+)`)
+
+// FindPrintedSteps returns the first shell commands that a message lists with a program among them, or nil.
+func FindPrintedSteps(message, program string) []string {
+	for _, match := range printedSteps.FindAllStringSubmatch(message, -1) {
+		if strings.Contains("\n"+match[1], "\n  "+program+" ") {
+			return strings.Split(strings.TrimSpace(match[1]), "\n  ")
+		}
+	}
+
+	return nil
+}
+
+// RunLines runs shell commands in turn. There must be one.
+func RunLines(t *testing.T, dir string, lines ...string) {
+	t.Helper()
+
+	if len(lines) == 0 {
+		t.Fatal("no command was printed")
+	}
+
+	for _, line := range lines {
 		command := exec.CommandContext(t.Context(), "sh", "-c", line) //nolint:gosec // the product under test has printed it
 		command.Dir = dir
+
 		if output, err := command.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", line, err, output)
 		}
-		return
 	}
-	t.Fatalf("no command begins with %q in:\n%s", beginnings, message)
 }
 
 // RunWithOwnStateHome runs the tests of a package so that they leave no recovery copy in the user's home directory.

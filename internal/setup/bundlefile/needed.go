@@ -1,0 +1,63 @@
+package bundlefile
+
+import (
+	"slices"
+
+	"github.com/talos-provision/provision/internal/setup/checkout"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// listNeeded returns the resolved paths of the files that a cluster reads beside its bundle, including missing ones.
+func (p pair) listNeeded(nodes []inventory.Node) map[string]bool {
+	members := slices.DeleteFunc(slices.Clone(nodes), func(n inventory.Node) bool { return n.Cluster != p.node.Cluster })
+
+	needed := findFiles(p.source, members, func(n inventory.Node) []inventory.Reference {
+		return append(n.Patches(),
+			inventory.Reference{Field: "machineConfig", Written: n.MachineConfig, Origin: n.Origin("machineConfig")},
+			inventory.Reference{Field: "talosconfig", Written: n.Talosconfig, Origin: n.Origin("talosconfig")},
+		)
+	})
+
+	passwords := map[string]bool{"": true}
+
+	for _, n := range members {
+		if file := n.BMC.PasswordFile; !passwords[file] {
+			passwords[file] = true
+			needed[checkout.Resolved(file)] = true
+		}
+	}
+
+	return needed
+}
+
+// FindPatches returns the resolved paths of the patches of some nodes.
+func FindPatches(folder string, nodes []inventory.Node) map[string]bool {
+	return findFiles(machineconfig.Source{Inventory: folder}, nodes, inventory.Node.Patches)
+}
+
+func findFiles(source machineconfig.Source, nodes []inventory.Node, referencesOf func(inventory.Node) []inventory.Reference) map[string]bool {
+	found, listed := map[string]bool{}, map[string]bool{}
+
+	for _, n := range nodes {
+		for _, r := range referencesOf(n) {
+			if r.Written == "" {
+				continue
+			}
+
+			l, err := source.Locate(n, r)
+			if err != nil || l.Command != nil || listed[l.Path] {
+				continue
+			}
+
+			listed[l.Path] = true
+
+			files, _ := source.Expand(n, r) // whoever needs them reports that
+			for _, file := range files {
+				found[checkout.Resolved(file.Path)] = true
+			}
+		}
+	}
+
+	return found
+}

@@ -1,0 +1,222 @@
+package bundlefile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/setup/checkout"
+	"github.com/talos-provision/provision/internal/setup/fileset"
+	"github.com/talos-provision/provision/internal/setup/gitignore"
+	"github.com/talos-provision/provision/internal/setup/sops"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+// Sync makes the recovery copies follow the working tree: a bundle from another host, an encryption, a colleague's rotation,
+// and the files that git ignores. It returns the directories that are new.
+func Sync(folder string, nodes []inventory.Node) (created []string, err error) {
+	if os.Getenv("CI") != "" { // a runner gets its secrets for one job, and may keep its home for the next
+		return nil, nil
+	}
+
+	created = keepFirst(folder, nodes)
+
+	for _, p := range findPairs(folder, nodes) {
+		err = errors.Join(err, p.sync(nodes))
+	}
+
+	return created, err
+}
+
+// keepFirst copies the bundle of each cluster that has no copies on this host. A host without a place for them gets none.
+func keepFirst(folder string, nodes []inventory.Node) (dirs []string) {
+	source, seen := machineconfig.Source{Inventory: folder}, map[string]bool{}
+	for _, p := range findPairs(folder, nodes) {
+		seen[p.node.Cluster] = true
+	}
+
+	for _, n := range nodes {
+		if seen[n.Cluster] || !n.GeneratesConfig() {
+			continue
+		}
+
+		seen[n.Cluster] = true
+
+		if secrets, found := findUncopied(source, n); found {
+			if dir, err := secrets.Keep(); err == nil {
+				dirs = append(dirs, dir)
+			}
+		}
+	}
+
+	return dirs
+}
+
+// findUncopied only takes a bundle that git ignores by a line like ours. Any other may have been decrypted for one command.
+func findUncopied(source machineconfig.Source, n inventory.Node) (_ New, found bool) {
+	path, err := pathOf(source, n)
+	if err != nil {
+		return New{}, false
+	}
+
+	lines, _ := fileset.Read(filepath.Join(filepath.Dir(path), ".gitignore")) // one that cannot be read has no line
+	if gitignore.MissingLines(lines, filepath.Base(path)) != "" {
+		return New{}, false
+	}
+
+	bundle, isIgnored := readIgnored(path)
+	if !isIgnored {
+		return New{}, false
+	}
+
+	keys, err := source.Bundle(n)
+	if err != nil { // whoever needs the bundle reports that
+		return New{}, false
+	}
+
+	return New{Cluster: n.Cluster, Inventory: source.Inventory, Endpoint: n.ClusterEndpoint, Keys: keys, Bundle: bundle}, true
+}
+
+// readIgnored returns a plain file that git ignores.
+func readIgnored(path string) (_ fileset.File, isIgnored bool) {
+	if !machineconfig.GitIgnores(path) {
+		return fileset.File{}, false
+	}
+
+	content, _ := input.Config.ReadBytes(path) // one that cannot be read has no secret
+
+	return fileset.File{Path: path, After: content, Secret: true}, isPlainSecret(true, content)
+}
+
+func (p pair) sync(nodes []inventory.Node) error {
+	if p.stored == nil { // the files are lost, or the configs are whole
+		return nil
+	}
+
+	contents, listed := map[string][]byte{}, slices.Clone(p.Others)
+
+	if p.keys != nil && p.followsBundle() {
+		p.takeBundle(contents, p.bundle, p.stored, p.keys)
+	}
+
+	here := checkout.Resolved(p.source.Inventory)
+	if isMissing(p.Inventory) { // the checkout was lost, or has moved
+		p.Inventory = here
+	}
+
+	if p.Inventory == here {
+		needed := p.listNeeded(nodes)
+		p.takeIgnored(contents, needed)
+
+		if err := p.forgetDeleted(needed); err != nil {
+			return err
+		}
+	}
+
+	if len(contents) == 0 && slices.Equal(listed, p.Others) {
+		return nil
+	}
+
+	return p.update(contents)
+}
+
+// takeIgnored adds the files of the repository that git ignores, and that have no copy yet.
+func (p pair) takeIgnored(contents map[string][]byte, needed map[string]bool) {
+	top := checkout.Top(p.Inventory)
+	if top == "" {
+		top = filepath.Dir(p.Inventory)
+	}
+
+	for path := range needed {
+		below, _ := filepath.Rel(top, path) // both are absolute
+		if !filepath.IsLocal(below) || slices.Contains(p.Others, p.nameOf(path)) {
+			continue
+		}
+
+		if f, isIgnored := readIgnored(path); isIgnored {
+			p.takeOther(contents, f)
+		}
+	}
+}
+
+// forgetDeleted takes the files off the list that were deleted on purpose. Their copies stay, unless sops has replaced the file.
+func (p pair) forgetDeleted(needed map[string]bool) (err error) {
+	p.Others = slices.DeleteFunc(p.Others, func(name string) bool {
+		path := filepath.Join(p.Inventory, name)
+		if needed[path] || !isMissing(path) {
+			return false
+		}
+
+		if !isMissing(sops.Name(path)) {
+			err = errors.Join(err, os.RemoveAll(p.path(copyOf(name))))
+		}
+
+		return true
+	})
+
+	return err
+}
+
+// followsBundle reports whether a bundle that differs from its copy may take its place.
+func (p pair) followsBundle() bool {
+	latest, _ := fileset.Read(p.path(p.Latest)) // one that cannot be read is written again
+	if input.Encrypted(latest) && !input.Encrypted(p.stored) {
+		return false
+	}
+
+	// The same keys in another form: a clone that tries sops must not lock the first checkout out of its copy.
+	isOfAnotherCheckout := p.Bundle != checkout.Resolved(p.bundle) && !isMissing(p.Bundle)
+
+	return digestStage(p.keys) != p.Stage || !isOfAnotherCheckout
+}
+
+// RefreshOthers copies the files beside the bundles again after an edit. Unlike Sync, it needs no nodes,
+// so that every command can afford it.
+func RefreshOthers(folder string) error {
+	seen := map[string]bool{} // an older directory is that of a former cluster with the same name
+
+	for _, c := range listCopies() {
+		if c.Inventory != checkout.Resolved(folder) || seen[c.cluster()] {
+			continue
+		}
+
+		seen[c.cluster()] = true
+
+		if contents := c.changedOthers(); len(contents) > 0 {
+			if err := c.update(contents); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+
+func (c *copies) update(contents map[string][]byte) error {
+	if err := c.save(contents); err != nil {
+		return fmt.Errorf("update the recovery copy of the secrets of %s: %w", c.cluster(), err)
+	}
+
+	return nil
+}
+
+// changedOthers returns the new content of each copy whose file was edited.
+func (c *copies) changedOthers() map[string][]byte {
+	contents := map[string][]byte{}
+
+	for _, name := range c.Others {
+		copied, err := os.ReadFile(c.path(copyOf(name)))
+		now, _ := input.Config.ReadBytes(filepath.Join(c.Inventory, name)) // without content, the copy stays
+
+		if err == nil && len(now) > 0 && !bytes.Equal(now, copied) {
+			contents[copyOf(name)] = now
+		}
+	}
+
+	return contents
+}
