@@ -78,11 +78,16 @@ func (w *world) followAdvice() (isReady bool) {
 	}
 }
 
-func (w *world) isDone(v *views) bool { return v.isReady && len(w.listStuckTasks(true)) == 0 }
+func (w *world) isDone(v *views) bool {
+	return v.isReady && !w.isDiskFull && len(w.listStuckTasks(true)) == 0
+}
 
 // takeStep does the first thing that may help, and returns false if there is none.
 func (w *world) takeStep(v *views) bool {
-	choices := []func(*views) bool{w.repeatFirst, w.mendBMC, w.takeNewKey, w.mendTrouble, w.followDiagnosis, w.endPendingKeys, w.repeatLast, w.runOtherAdvice, w.improvise}
+	choices := []func(*views) bool{
+		w.restoreSecrets, w.freeSpace, w.repeatFirst, w.mendBMC, w.takeNewKey, w.mendTrouble, w.followDiagnosis,
+		w.endPendingKeys, w.repeatLast, w.runOtherAdvice, w.improvise,
+	}
 
 	for _, choice := range choices {
 		if choice(v) {

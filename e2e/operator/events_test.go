@@ -42,6 +42,8 @@ const (
 	installNewer  eventKind = "installation with a newer version"
 	lateAPI       eventKind = "late Talos API of"
 	newBMCKey     eventKind = "new key in the BMC of"
+	gitClean      eventKind = "git clean"
+	fullDisk      eventKind = "full disk of the daemon"
 	blockedNTS    eventKind = "new minor version, in a network that blocks NTS"
 )
 
@@ -113,6 +115,8 @@ var eventKinds = map[eventKind]kindOfEvent{
 	installNewer:  {startsJob: true, apply: installNewVersion},
 	lateAPI:       {apply: delayTalosAPI},
 	newBMCKey:     {apply: renewBMCKeys},
+	gitClean:      {apply: cleanCheckout},
+	fullDisk:      {apply: fillDaemonsDisk},
 	blockedNTS:    {startsJob: true, variant: "patches configure the network", apply: commitVersionWithNTS},
 }
 

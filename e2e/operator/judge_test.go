@@ -12,6 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
+	"github.com/talos-provision/provision/internal/testutil/clitest"
 )
 
 // judge compares what the program says and does with the machines' own account.
@@ -316,6 +317,10 @@ func (j *judge) chooseNode(screen string) string {
 
 // findAnswer returns the cause that a reader of one screen finds, and the step that they would take.
 func findAnswer(screen string) string {
+	if steps := clitest.FindPrintedSteps(screen, "cp"); len(steps) > 0 {
+		return strings.Join(steps, "\n")
+	}
+
 	if all := readDiagnoses(screen); len(all) > 0 {
 		return all[0].cause + " => " + all[0].next
 	}

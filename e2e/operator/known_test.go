@@ -6,6 +6,14 @@ import (
 
 // knownDays are stories that have gone wrong, and that the seeds draw too rarely.
 var knownDays = map[string]story{
+	"git clean deletes the secrets on the day that a worker loses its power": {events: []event{
+		{kind: powerLoss, nodes: []string{"node-04"}, until: atRest},
+		{kind: gitClean},
+	}},
+	"a worker loses its power while the daemon's disk is full": {hasDaemon: true, events: []event{
+		{kind: fullDisk, until: atRest},
+		{kind: powerLoss, nodes: []string{"node-04"}},
+	}},
 	"the state is lost while the cluster is off, and the inventory has a newer version": {events: []event{
 		{kind: siteOutage, until: atRest},
 		{kind: emptyState, until: atRest},

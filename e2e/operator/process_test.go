@@ -163,6 +163,10 @@ func (w *world) startDaemon() {
 	}
 
 	w.daemon = w.start("exec provision serve --log-level info")
+	w.awaitReadyDaemon()
+}
+
+func (w *world) awaitReadyDaemon() {
 	w.await("the daemon to lead", func() bool {
 		health, err := w.api.Ready(w.t.Context())
 

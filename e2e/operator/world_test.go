@@ -39,6 +39,8 @@ type world struct {
 	pause  pause
 	// isSettled means that nothing has been done since the fleet and the daemon came to rest.
 	isSettled bool
+	// isDiskFull keeps a day from ending before the operator has been told.
+	isDiskFull bool
 
 	// These are what the operator knows about the hardware and their own work.
 	isHeld, isSilent, isBroken map[string]bool
@@ -78,6 +80,10 @@ func startWorld(t *testing.T, program string, s story) *world {
 
 	remote := t.TempDir()
 	w.writeSettings(remote)
+	if s.has(gitClean) { // as cluster init leaves it
+		w.repo.write("secrets/.gitignore", "/prod.yaml\n")
+	}
+
 	w.repo.publish(remote)
 	w.startDaemon()
 
