@@ -79,15 +79,29 @@ func (a *app) keepReadOutOfGit(ctx context.Context, files []string) {
 	}
 }
 
-// keepPatchesOutOfGit does the same for a new patch with a credential.
+// keepPatchesOutOfGit does the same for a new patch with a credential, and names an edited one.
 func (a *app) keepPatchesOutOfGit(ctx context.Context, dir string, nodes []inventory.Node) {
+	if a.completing {
+		return
+	}
+
+	uncommitted, isKnown := map[string]bool{}, false
+	if top := checkout.Top(dir); top != "" {
+		uncommitted, isKnown = protection.ListUncommitted(ctx, top)
+	}
+
+	if isKnown && len(uncommitted) == 0 { // that spares listing the patches of a large fleet
+		return
+	}
+
 	patches := slices.Collect(maps.Keys(bundlefile.FindPatches(dir, nodes)))
+	patches = slices.DeleteFunc(patches, func(file string) bool { return isKnown && !uncommitted[file] || !hasCredential(file) })
 
 	for project, files := range a.groupByProject(patches) {
 		tracked, untracked := protection.Exposed(ctx, project, files)
 
-		a.reportAddedCredentials(protection.Edited(ctx, project, tracked))
-		a.ignoreCredentials(slices.DeleteFunc(untracked, func(file string) bool { return !hasCredential(file) }))
+		a.reportAddedCredentials(tracked)
+		a.ignoreCredentials(untracked)
 	}
 }
 
@@ -100,10 +114,6 @@ func hasCredential(patch string) bool {
 // reportAddedCredentials is for tracked patches, which no line in .gitignore can protect.
 func (a *app) reportAddedCredentials(edited []string) {
 	for _, file := range edited {
-		if !hasCredential(file) {
-			continue
-		}
-
 		if _, committed := checkout.Committed(file); !canonical.HasCredential(committed) {
 			say(a.errOut, "warning: your next commit would have a credential in plain text, in %s. "+
 				"Move it to a new patch, which is then kept out of git, or encrypt the file with sops.\n", rootForReports(file))

@@ -17,23 +17,16 @@ import (
 func Exposed(ctx context.Context, project string, files []string) (tracked, untracked []string) {
 	levels := listLevels(ctx, project, files)
 
-	// Asking a filter takes three processes, and a fleet may have a file for each node.
-	filtered := map[string]bool{}
+	files = slices.DeleteFunc(slices.Clone(files), func(file string) bool {
+		return levels[file] != Tracked && levels[file] != Untracked || !isPlain(file)
+	})
+
+	encrypted := workTree(project).findEncrypted(ctx, files)
 
 	for _, file := range files {
-		level := levels[file]
-		if level != Tracked && level != Untracked || !isPlain(file) {
-			continue
-		}
-
-		kind := filepath.Join(filepath.Dir(file), filepath.Ext(file))
-		if _, known := filtered[kind]; !known {
-			filtered[kind] = workTree(project).encrypts(ctx, file)
-		}
-
 		switch {
-		case filtered[kind]:
-		case level == Tracked:
+		case encrypted[file]:
+		case levels[file] == Tracked:
 			tracked = append(tracked, file)
 		default:
 			untracked = append(untracked, file)
@@ -41,6 +34,34 @@ func Exposed(ctx context.Context, project string, files []string) (tracked, untr
 	}
 
 	return tracked, untracked
+}
+
+// findEncrypted tries each filter once, because that takes three processes, and a fleet may have a file for each node.
+func (w workTree) findEncrypted(ctx context.Context, files []string) map[string]bool {
+	if len(files) == 0 {
+		return nil
+	}
+
+	ask := w.command("check-attr", "--stdin", "-z", "filter")
+	ask.Stdin = []byte(strings.Join(files, "\x00"))
+
+	output, _ := ask.Run(ctx) // without git, no filter runs
+	encrypted, works := map[string]bool{}, map[string]bool{}
+
+	for answer := range slices.Chunk(strings.Split(string(output), "\x00"), 3) {
+		if len(answer) < 3 {
+			break
+		}
+
+		file, filter := answer[0], answer[2]
+		if _, isTried := works[filter]; !isTried {
+			works[filter] = w.encrypts(ctx, file)
+		}
+
+		encrypted[file] = works[filter]
+	}
+
+	return encrypted
 }
 
 // isPlain is false for a pipe, which must be left to its reader.
@@ -92,16 +113,26 @@ func listLevels(ctx context.Context, project string, files []string) map[string]
 	return levels
 }
 
-// Edited returns those of some tracked files that differ from the last commit.
-func Edited(ctx context.Context, project string, files []string) []string {
-	if len(files) == 0 {
-		return nil
+// ListUncommitted returns the files of a repository that are new or edited, and that git does not ignore. isKnown is false
+// outside a repository, and without git.
+func ListUncommitted(ctx context.Context, project string) (files map[string]bool, isKnown bool) {
+	// The lock for an update of the index would disturb the operator's own git commands.
+	status := workTree(project).command("--no-optional-locks", "status", "--porcelain", "-z", "--untracked-files=all", "--no-renames")
+
+	listed, err := status.Run(ctx)
+	if err != nil {
+		return nil, false
 	}
 
-	listed, _ := workTree(project).run(ctx, "diff-index", "--name-only", "-z", "HEAD") // without a commit, there are none
-	names := strings.Split(listed, "\x00")
+	const statusWidth = len("?? ")
 
-	return slices.DeleteFunc(slices.Clone(files), func(file string) bool {
-		return !slices.Contains(names, strings.TrimPrefix(file, project+string(filepath.Separator)))
-	})
+	files = map[string]bool{}
+
+	for entry := range strings.SplitSeq(string(listed), "\x00") {
+		if len(entry) > statusWidth {
+			files[filepath.Join(project, entry[statusWidth:])] = true
+		}
+	}
+
+	return files, true
 }
