@@ -331,13 +331,16 @@ func (s *ownHome) withBMCPassword() *ownHome {
 	return s
 }
 
-func TestI25TheBMCPasswordAndAPatchThatWasIgnoredByHandSurviveGitClean(t *testing.T) {
+func TestI25PasswordsTokensAndAPatchThatWasIgnoredByHandSurviveGitClean(t *testing.T) {
 	t.Parallel()
 
 	s := newSiteWithoutSecrets(t).withBMCPassword()
+	s.put("admin.token", markedValue+"\n")
+	s.put("provision.yaml", textOf(t, s.path("provision.yaml"))+"admin: {tokenFile: admin.token}\n")
+
 	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
 	commitSecrets(t, s.dir, ".")
-	s.cleanAndRestore("config render n-1", plainBundle, "bmc-password")
+	s.cleanAndRestore("config render n-1", plainBundle, "bmc-password", "admin.token")
 
 	const patch = "configs/prod/all/licence.yaml"
 

@@ -68,6 +68,8 @@ func adviseSharing(bundle string, s bundlefile.Storage) string {
 // refuseOutdatedBundle keeps a rotation from going on at a stage that the nodes have left.
 func (s *session) refuseOutdatedBundle() error {
 	outdated := bundlefile.FindOutdated(s.config.Inventory, s.selected)
+	outdated = slices.DeleteFunc(outdated, func(o bundlefile.Outdated) bool { return !o.Replaced && !o.LacksBundle })
+
 	if len(outdated) == 0 {
 		return nil
 	}

@@ -27,12 +27,20 @@ func (a *app) copyEditedSecrets(dir string) {
 	}
 }
 
+func (a *app) listSecretsOfSettings() []string {
+	if c := a.loaded.Load(); c != nil {
+		return c.SecretFiles()
+	}
+
+	return nil
+}
+
 func (a *app) syncRecoveryCopies(dir string, nodes []inventory.Node) {
 	if a.command == nil || a.completing || a.command.Name() == "serve" { // a daemon's secrets are copies already
 		return
 	}
 
-	created, err := bundlefile.Sync(dir, nodes)
+	created, err := bundlefile.Sync(dir, nodes, a.listSecretsOfSettings()...)
 	if err != nil {
 		say(a.errOut, "warning: %v\n", err)
 	}
@@ -46,7 +54,7 @@ func (a *app) syncRecoveryCopies(dir string, nodes []inventory.Node) {
 func (a *app) compareRecoveryCopies(ctx context.Context, dir string, nodes []inventory.Node) {
 	a.syncRecoveryCopies(dir, nodes)
 
-	found := bundlefile.FindOutdated(dir, nodes)
+	found := bundlefile.FindOutdated(dir, nodes, a.listSecretsOfSettings()...)
 
 	// Old keys make every node look broken, so that cannot wait for the end of a long job.
 	for _, o := range found {
@@ -63,8 +71,11 @@ func (a *app) compareRecoveryCopies(ctx context.Context, dir string, nodes []inv
 
 // adviseOnLostSecrets follows the errors about the missing files with their remedy.
 func (a *app) adviseOnLostSecrets() {
-	// A command that only asks the state or a daemon has not read the inventory.
-	if c := a.loaded.Load(); c != nil && a.lostSecrets.Load() == nil && !a.completing && !a.flags.noExec && bundlefile.LacksFile(c.Inventory) {
+	// A command that only asks the state has not read the inventory, and the files may have gone during a long one.
+	known := a.lostSecrets.Load()
+	mayLackSome := (known == nil || len(*known) == 0) && !a.completing && !a.flags.noExec
+
+	if c := a.loaded.Load(); c != nil && mayLackSome && bundlefile.LacksFile(c.Inventory) {
 		if tree, _, err := inventory.Load(c.Inventory); err == nil {
 			a.compareRecoveryCopies(context.Background(), c.Inventory, tree.Nodes)
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // listNeeded returns the resolved paths of the files that a cluster reads beside its bundle, including missing ones.
-func (p pair) listNeeded(nodes []inventory.Node) map[string]bool {
+func (p pair) listNeeded(nodes []inventory.Node, shared []string) map[string]bool {
 	members := slices.DeleteFunc(slices.Clone(nodes), func(n inventory.Node) bool { return n.Cluster != p.node.Cluster })
 
 	needed := findFiles(p.source, members, func(n inventory.Node) []inventory.Reference {
@@ -19,11 +19,13 @@ func (p pair) listNeeded(nodes []inventory.Node) map[string]bool {
 		)
 	})
 
-	passwords := map[string]bool{"": true}
-
+	files := slices.Clone(shared)
 	for _, n := range members {
-		if file := n.BMC.PasswordFile; !passwords[file] {
-			passwords[file] = true
+		files = append(files, n.BMC.PasswordFile)
+	}
+
+	for _, file := range slices.Compact(slices.Sorted(slices.Values(files))) {
+		if file != "" {
 			needed[checkout.Resolved(file)] = true
 		}
 	}

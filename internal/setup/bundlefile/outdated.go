@@ -20,8 +20,8 @@ import (
 type Outdated struct {
 	Cluster string
 	Files   []Recoverable
-	// Replaced means that the first file is a bundle with keys from before a rotation.
-	Replaced bool
+	// These mean that the first file is the bundle, and that it has the keys from before a rotation, or is missing.
+	Replaced, LacksBundle bool
 	// Origin is the inventory that the copies were made for, if that is known and another one.
 	Origin string
 }
@@ -60,16 +60,17 @@ func isMissing(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// FindOutdated compares the secrets of an inventory with their recovery copies.
-func FindOutdated(folder string, nodes []inventory.Node) (found []Outdated) {
+// FindOutdated compares the secrets of an inventory with their recovery copies. shared is as for Sync.
+func FindOutdated(folder string, nodes []inventory.Node, shared ...string) (found []Outdated) {
 	for _, p := range findPairs(folder, nodes) {
 		o := Outdated{Cluster: p.node.Cluster, Replaced: p.keys != nil && p.hasReplaced(p.keys)}
+		o.LacksBundle = p.hasBundle() && isMissing(p.bundle)
 
-		if o.Replaced || p.hasBundle() && isMissing(p.bundle) {
+		if o.Replaced || o.LacksBundle {
 			o.Files = append(o.Files, Recoverable{p.bundle, p.path(p.Latest)})
 		}
 
-		o.Files = append(o.Files, p.missingOthers(nodes)...)
+		o.Files = append(o.Files, p.missingOthers(nodes, shared)...)
 
 		if p.Inventory != checkout.Resolved(folder) {
 			o.Origin = p.Inventory
@@ -95,7 +96,7 @@ func LacksFile(folder string) bool {
 
 // missingOthers leaves out the files that the inventory no longer needs, unless they have gone together with the bundle: git clean
 // also deletes a new .gitignore, which was all that named them.
-func (p pair) missingOthers(nodes []inventory.Node) (missing []Recoverable) {
+func (p pair) missingOthers(nodes []inventory.Node, shared []string) (missing []Recoverable) {
 	here := checkout.Resolved(p.source.Inventory)
 
 	for _, name := range p.Others {
@@ -108,7 +109,7 @@ func (p pair) missingOthers(nodes []inventory.Node) (missing []Recoverable) {
 		return missing
 	}
 
-	needed := p.listNeeded(nodes)
+	needed := p.listNeeded(nodes, shared)
 	isNeeded := func(f Recoverable) bool { return needed[f.Path] }
 
 	// Whole configs do not name the bundle from which they are generated.

@@ -18,8 +18,8 @@ import (
 )
 
 // Sync makes the recovery copies follow the working tree: a bundle from another host, an encryption, a colleague's rotation,
-// and the files that git ignores. It returns the directories that are new.
-func Sync(folder string, nodes []inventory.Node) (created []string, err error) {
+// and the files that git ignores. shared are further files that all clusters need. It returns the directories that are new.
+func Sync(folder string, nodes []inventory.Node, shared ...string) (created []string, err error) {
 	if os.Getenv("CI") != "" { // a runner gets its secrets for one job, and may keep its home for the next
 		return nil, nil
 	}
@@ -27,7 +27,7 @@ func Sync(folder string, nodes []inventory.Node) (created []string, err error) {
 	created = keepFirst(folder, nodes)
 
 	for _, p := range findPairs(folder, nodes) {
-		err = errors.Join(err, p.sync(nodes))
+		err = errors.Join(err, p.sync(nodes, shared))
 	}
 
 	return created, err
@@ -93,7 +93,7 @@ func readIgnored(path string) (_ fileset.File, isIgnored bool) {
 	return fileset.File{Path: path, After: content, Secret: true}, isPlainSecret(true, content)
 }
 
-func (p pair) sync(nodes []inventory.Node) error {
+func (p pair) sync(nodes []inventory.Node, shared []string) error {
 	if p.stored == nil { // the files are lost, or the configs are whole
 		return nil
 	}
@@ -110,7 +110,7 @@ func (p pair) sync(nodes []inventory.Node) error {
 	}
 
 	if p.Inventory == here {
-		needed := p.listNeeded(nodes)
+		needed := p.listNeeded(nodes, shared)
 		p.takeIgnored(contents, needed)
 
 		if err := p.forgetDeleted(needed); err != nil {
