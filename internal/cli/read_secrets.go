@@ -74,7 +74,7 @@ func credentialsOfNodes(dir string, nodes []inventory.Node) (files []string) {
 func (a *app) keepReadOutOfGit(ctx context.Context, files []string) {
 	for project, files := range a.groupByProject(files) {
 		tracked, untracked := protection.Exposed(ctx, project, files)
-		a.ignoreCredentials(untracked)
+		a.ignoreCredentials(ctx, untracked)
 		a.reportTracked(project, tracked)
 	}
 }
@@ -101,7 +101,7 @@ func (a *app) keepPatchesOutOfGit(ctx context.Context, dir string, nodes []inven
 		tracked, untracked := protection.Exposed(ctx, project, files)
 
 		a.reportAddedCredentials(tracked)
-		a.ignoreCredentials(untracked)
+		a.ignoreCredentials(ctx, untracked)
 	}
 }
 
@@ -167,13 +167,14 @@ func (a *app) projectOf(file string) string {
 	return ""
 }
 
-func (a *app) ignoreCredentials(files []string) {
+func (a *app) ignoreCredentials(ctx context.Context, files []string) {
 	var added []string
 
 	for _, file := range files {
 		if err := gitignore.Add(filepath.Dir(file), filepath.Base(file)); err != nil && checkout.Top(filepath.Dir(file)) != "" {
 			say(a.errOut, "warning: %v\n", err)
 		} else if machineconfig.GitIgnores(file) { // a line with "!" keeps it in git
+			protection.Exclude(ctx, file)
 			added = append(added, rootForReports(file))
 		}
 	}

@@ -74,6 +74,9 @@ func (a *app) keepOutOfGit(ctx context.Context, file string) error {
 	if err := gitignore.AddInProject(file); err != nil {
 		say(a.errOut, "warning: %v\n", err)
 	}
+	if protection.Of(ctx, file, nil) == protection.Ignored {
+		protection.Exclude(ctx, file)
+	}
 	return nil
 }
 

@@ -64,8 +64,12 @@ func (f File) Check(ctx context.Context) error {
 
 func (f File) apply(ctx context.Context) error {
 	if f.Secret && f.After != nil {
-		if err := protection.Of(ctx, f.Path, f.After).Check(ctx, f.Path); err != nil {
+		level := protection.Of(ctx, f.Path, f.After)
+		if err := level.Check(ctx, f.Path); err != nil {
 			return err
+		}
+		if level == protection.Ignored {
+			protection.Exclude(ctx, f.Path)
 		}
 	}
 	if err := f.replace(); err != nil {

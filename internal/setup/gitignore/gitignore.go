@@ -21,7 +21,7 @@ var literal = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, " 
 // repository yet. A file stays in git if a person has put "!" before its line.
 func Add(dir string, names ...string) error {
 	file := filepath.Join(dir, ".gitignore")
-	if err := add(file, names); err != nil {
+	if err := AddTo(file, names...); err != nil {
 		return fmt.Errorf("keep %s out of git: %w", strings.Join(names, ", "), err)
 	}
 	return nil
@@ -49,7 +49,8 @@ func MissingLines(content []byte, names ...string) (added string) {
 	return added
 }
 
-func add(file string, names []string) error {
+// AddTo is Add for any file in the format of .gitignore.
+func AddTo(file string, names ...string) error {
 	content, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
