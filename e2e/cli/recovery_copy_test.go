@@ -366,6 +366,49 @@ func TestI25SecretsThatAMigrationMovesSurviveGitClean(t *testing.T) {
 	s.cleanAndRestore("config render n-2", plainBundle, "configs/prod/controlplane/licence.yaml")
 }
 
+func TestI25SecretsOfABranchStayOutOfGitAfterASwitch(t *testing.T) {
+	t.Parallel()
+
+	s := newSiteWithoutSecrets(t)
+	commitSecrets(t, s.dir, ".")
+	clitest.RunGit(t, s.dir, "switch", "--create", "new-cluster")
+
+	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
+	s.put("configs/prod/all/proxy.yaml", proxyWithPassword)
+	s.run("config render n-1 --out n-1.yaml").says(t, exitDone)
+	commitSecrets(t, s.dir, ".")
+
+	clitest.RunGit(t, s.dir, "switch", "-")
+
+	if taken := clitest.RunGit(t, s.dir, "add", "--all", "--dry-run"); taken != "" || !clitest.Exists(s.path(plainBundle)) {
+		t.Errorf("on the other branch, git would take:\n%s", taken)
+	}
+}
+
+func TestI25EachCheckoutGetsItsOwnFilesBack(t *testing.T) {
+	t.Parallel()
+
+	const patch = "configs/prod/all/proxy.yaml"
+
+	s := newSiteWithoutSecrets(t).withBMCPassword()
+	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
+	s.put(patch, proxyWithPassword)
+	s.run("inventory validate").says(t, exitDone)
+	commitSecrets(t, s.dir, ".")
+
+	trial := &ownHome{bootedSite{t, t.TempDir()}, s.home, s.env}
+	clitest.RunGit(t, s.dir, "clone", ".", trial.dir)
+	clitest.RunLines(t, trial.dir, clitest.FindPrintedSteps(trial.run("config render n-1 --inventory nodes").err, "cp")...)
+	trial.put(patch, proxyWithPassword+"# trial\n")
+	trial.run("cluster init prod --inventory nodes").says(t, exitDone)
+
+	s.put(patch, proxyWithPassword+"# edited\n")
+	s.run("inventory validate").says(t, exitDone)
+
+	s.cleanAndRestore("config render n-1", plainBundle, patch, "bmc-password")
+	trial.cleanAndRestore("config render n-1 --inventory nodes", plainBundle, patch)
+}
+
 func TestI25ACloneThatTriesSopsLeavesTheCopyOfAPlainCheckoutAlone(t *testing.T) {
 	t.Parallel()
 

@@ -38,15 +38,36 @@ type index struct {
 	Latest   string   `json:"latest"`
 	Stage    string   `json:"stage"`
 	Replaced []string `json:"replaced"`
-	// Inventory is the folder that the copies were made for. Endpoint recognises a clone of it, if there was no commit yet.
+	// Inventory is the folder that last got new secrets. Endpoint recognises a clone of it, if there was no commit yet.
 	Inventory string `json:"inventory,omitempty"`
 	Endpoint  string `json:"endpoint,omitempty"`
-	// Others are the cluster's other files with secrets, relative to Inventory.
+	// Checkouts has the files of each inventory folder. They are kept apart, because one may be outdated, or only a trial.
+	Checkouts map[string]checkoutFiles `json:"checkouts,omitempty"`
+}
+
+type checkoutFiles struct {
+	// Bundle is an absolute path, or "" for whole configs.
+	Bundle string `json:"bundle,omitempty"`
+	// Others are the cluster's other files with secrets, relative to the inventory.
 	Others []string `json:"others,omitempty"`
 }
 
+func (i *index) knows(folder string) bool {
+	_, isKnown := i.Checkouts[folder]
+
+	return isKnown
+}
+
+func (i *index) setFiles(folder string, files checkoutFiles) {
+	if i.Checkouts == nil {
+		i.Checkouts = map[string]checkoutFiles{}
+	}
+
+	i.Checkouts[folder] = files
+}
+
 // hasReplaced reports whether a rotation by this user has left the keys of a bundle behind.
-func (i index) hasReplaced(b *rotation.Bundle) bool {
+func (i *index) hasReplaced(b *rotation.Bundle) bool {
 	stage := digestStage(b)
 
 	return stage != i.Stage && slices.Contains(i.Replaced, stage)

@@ -51,14 +51,17 @@ func (n New) keep() (string, error) {
 
 	c.Inventory, c.Endpoint, c.Commit = checkout.Resolved(n.Inventory), n.Endpoint, checkout.Head(n.Inventory)
 
-	contents := map[string][]byte{}
+	contents, files := map[string][]byte{}, c.Checkouts[c.Inventory]
 	if n.Bundle.After != nil {
 		c.takeBundle(contents, n.Bundle.Path, n.Bundle.After, n.Keys)
+		files.Bundle = checkout.Resolved(n.Bundle.Path)
 	}
 
 	for _, f := range n.Others {
-		c.takeOther(contents, f)
+		files.take(contents, c.Inventory, f)
 	}
+
+	c.setFiles(c.Inventory, files)
 
 	if err := c.save(contents); err != nil {
 		return "", fmt.Errorf("keep a recovery copy of the secrets of %s: %w: %s", n.Cluster, err, copyHint)
@@ -68,7 +71,9 @@ func (n New) keep() (string, error) {
 }
 
 // copyOf returns the name for the copy of one of the Others.
-func copyOf(name string) string { return digestOf([]byte(name))[:8] + "-" + filepath.Base(name) }
+func copyOf(folder, name string) string {
+	return digestOf([]byte(filepath.Join(folder, name)))[:8] + "-" + filepath.Base(name)
+}
 
 // takeBundle makes a file the newest copy. It never overwrites other keys.
 func (c *copies) takeBundle(contents map[string][]byte, path string, stored []byte, keys *rotation.Bundle) {
@@ -84,18 +89,19 @@ func (c *copies) takeBundle(contents map[string][]byte, path string, stored []by
 	contents[c.Latest] = stored
 }
 
-func (c *copies) takeOther(contents map[string][]byte, f fileset.File) {
-	name := c.nameOf(f.Path)
-	contents[copyOf(name)] = f.After
+// take adds a file of the inventory in a folder.
+func (c *checkoutFiles) take(contents map[string][]byte, folder string, f fileset.File) {
+	name := nameIn(folder, f.Path)
+	contents[copyOf(folder, name)] = f.After
 
 	if !slices.Contains(c.Others, name) {
 		c.Others = append(c.Others, name)
 	}
 }
 
-// nameOf returns a path as Others has it.
-func (c *copies) nameOf(path string) string {
-	name, _ := filepath.Rel(c.Inventory, checkout.Resolved(path)) // both are absolute
+// nameIn returns a path as Others has it.
+func nameIn(folder, path string) string {
+	name, _ := filepath.Rel(folder, checkout.Resolved(path)) // both are absolute
 
 	return name
 }

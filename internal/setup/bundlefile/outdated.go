@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -72,7 +73,7 @@ func FindOutdated(folder string, nodes []inventory.Node, shared ...string) (foun
 
 		o.Files = append(o.Files, p.missingOthers(nodes, shared)...)
 
-		if p.Inventory != checkout.Resolved(folder) {
+		if !p.knows(p.here) {
 			o.Origin = p.Inventory
 		}
 
@@ -90,32 +91,52 @@ func LacksFile(folder string) bool {
 	isLost := func(name string) bool { return isMissing(filepath.Join(here, name)) }
 
 	return slices.ContainsFunc(listCopies(), func(c *copies) bool {
-		return c.Inventory == here && (c.Bundle != "" && isMissing(c.Bundle) || slices.ContainsFunc(c.Others, isLost))
+		files := c.Checkouts[here]
+
+		return files.Bundle != "" && isMissing(files.Bundle) || slices.ContainsFunc(files.Others, isLost)
 	})
 }
 
 // missingOthers leaves out the files that the inventory no longer needs, unless they have gone together with the bundle: git clean
 // also deletes a new .gitignore, which was all that named them.
-func (p pair) missingOthers(nodes []inventory.Node, shared []string) (missing []Recoverable) {
-	here := checkout.Resolved(p.source.Inventory)
+func (p pair) missingOthers(nodes []inventory.Node, shared []string) []Recoverable {
+	own := p.listMissing(p.here)
 
-	for _, name := range p.Others {
-		if f := (Recoverable{filepath.Join(here, name), p.path(copyOf(name))}); isMissing(f.Path) && !isMissing(f.Copy) {
-			missing = append(missing, f)
+	var borrowed []Recoverable // for a new clone
+	for _, folder := range append([]string{p.Inventory}, slices.Sorted(maps.Keys(p.Checkouts))...) {
+		for _, f := range p.listMissing(folder) {
+			if !slices.ContainsFunc(slices.Concat(own, borrowed), func(other Recoverable) bool { return other.Path == f.Path }) {
+				borrowed = append(borrowed, f)
+			}
 		}
 	}
 
-	if len(missing) == 0 || p.hasBundle() && isMissing(p.bundle) && p.Inventory == here {
-		return missing
+	all := slices.Concat(own, borrowed)
+	if len(all) == 0 {
+		return nil
 	}
 
 	needed := p.listNeeded(nodes, shared)
 	isNeeded := func(f Recoverable) bool { return needed[f.Path] }
 
 	// Whole configs do not name the bundle from which they are generated.
-	if p.bundle == "" && slices.ContainsFunc(missing, isNeeded) {
-		return missing
+	if p.bundle == "" && slices.ContainsFunc(all, isNeeded) {
+		return all
 	}
 
-	return slices.DeleteFunc(missing, func(f Recoverable) bool { return !isNeeded(f) })
+	wasCleaned := p.hasBundle() && isMissing(p.bundle)
+
+	return slices.DeleteFunc(all, func(f Recoverable) bool { return !isNeeded(f) && (!wasCleaned || !slices.Contains(own, f)) })
+}
+
+// listMissing returns the files that are missing here, and that have a copy from the inventory in a folder.
+func (p pair) listMissing(folder string) (missing []Recoverable) {
+	for _, name := range p.Checkouts[folder].Others {
+		f := Recoverable{filepath.Join(p.here, name), p.path(copyOf(folder, name))}
+		if isMissing(f.Path) && !isMissing(f.Copy) {
+			missing = append(missing, f)
+		}
+	}
+
+	return missing
 }

@@ -21,6 +21,8 @@ type pair struct {
 
 	source machineconfig.Source
 	node   inventory.Node
+	// here is the resolved folder of the inventory.
+	here string
 	// bundle is the path that the inventory names, or "".
 	bundle string
 	// stored is the content of that file. keys is only set if it differs from its copy, to spare a decryption.
@@ -80,7 +82,7 @@ func listCopies() (all []*copies) {
 
 // pairWith chooses the copies of a node's cluster: by the keys if its bundle is there, and else by where they came from.
 func pairWith(all []*copies, source machineconfig.Source, n inventory.Node) (_ pair, found bool) {
-	p := pair{source: source, node: n}
+	p := pair{source: source, node: n, here: checkout.Resolved(source.Inventory)}
 	if n.GeneratesConfig() {
 		p.bundle, _ = pathOf(source, n) // a command that prints the bundle has no path
 		p.stored, _ = input.Config.ReadBytes(p.bundle)
@@ -92,7 +94,7 @@ func pairWith(all []*copies, source machineconfig.Source, n inventory.Node) (_ p
 		sameName := c.cluster() == n.Cluster
 
 		switch {
-		case p.bundle != "" && c.Bundle == checkout.Resolved(p.bundle), sameName && c.Inventory == checkout.Resolved(source.Inventory):
+		case p.bundle != "" && c.Bundle == checkout.Resolved(p.bundle), sameName && c.knows(p.here):
 			here = append(here, c)
 		case sameName:
 			named = append(named, c)

@@ -2,6 +2,7 @@ package bundlefile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -98,68 +99,64 @@ func (p pair) sync(nodes []inventory.Node, shared []string) error {
 		return nil
 	}
 
-	contents, listed := map[string][]byte{}, slices.Clone(p.Others)
-
+	contents := map[string][]byte{}
 	if p.keys != nil && p.followsBundle() {
 		p.takeBundle(contents, p.bundle, p.stored, p.keys)
 	}
 
-	here := checkout.Resolved(p.source.Inventory)
-	if isMissing(p.Inventory) { // the checkout was lost, or has moved
-		p.Inventory = here
+	before, needed := p.Checkouts[p.here], p.listNeeded(nodes, shared)
+
+	kept, err := p.forgetDeleted(before.Others, needed)
+	if err != nil {
+		return err
 	}
 
-	if p.Inventory == here {
-		needed := p.listNeeded(nodes, shared)
-		p.takeIgnored(contents, needed)
-
-		if err := p.forgetDeleted(needed); err != nil {
-			return err
-		}
+	files := checkoutFiles{Bundle: checkout.Resolved(p.bundle), Others: kept}
+	for _, f := range p.findUncopiedOthers(kept, needed) {
+		files.take(contents, p.here, f)
 	}
 
-	if len(contents) == 0 && slices.Equal(listed, p.Others) {
+	if len(contents) == 0 && files.Bundle == before.Bundle && slices.Equal(files.Others, before.Others) {
 		return nil
 	}
+
+	p.setFiles(p.here, files)
 
 	return p.update(contents)
 }
 
-// takeIgnored adds the files of the repository that git ignores, and that have no copy yet.
-func (p pair) takeIgnored(contents map[string][]byte, needed map[string]bool) {
-	top := checkout.Top(p.Inventory)
-	if top == "" {
-		top = filepath.Dir(p.Inventory)
-	}
+// findUncopiedOthers returns the needed files of the repository that git ignores, and that have no copy yet.
+func (p pair) findUncopiedOthers(copied []string, needed map[string]bool) (found []fileset.File) {
+	top := cmp.Or(checkout.Top(p.here), filepath.Dir(p.here))
 
 	for path := range needed {
 		below, _ := filepath.Rel(top, path) // both are absolute
-		if !filepath.IsLocal(below) || slices.Contains(p.Others, p.nameOf(path)) {
+		name, _ := filepath.Rel(p.here, path)
+
+		if !filepath.IsLocal(below) || slices.Contains(copied, name) {
 			continue
 		}
 
 		if f, isIgnored := readIgnored(path); isIgnored {
-			p.takeOther(contents, f)
+			found = append(found, f)
 		}
 	}
+
+	return found
 }
 
-// forgetDeleted takes the files off the list that were deleted on purpose. Their copies stay, unless sops has replaced the file.
-func (p pair) forgetDeleted(needed map[string]bool) (err error) {
-	p.Others = slices.DeleteFunc(p.Others, func(name string) bool {
-		path := filepath.Join(p.Inventory, name)
-		if needed[path] || !isMissing(path) {
-			return false
+// forgetDeleted returns the names without those that were deleted on purpose. Their copies stay, unless sops has replaced the file.
+func (p pair) forgetDeleted(names []string, needed map[string]bool) (kept []string, err error) {
+	for _, name := range names {
+		switch path := filepath.Join(p.here, name); {
+		case needed[path] || !isMissing(path):
+			kept = append(kept, name)
+		case !isMissing(sops.Name(path)):
+			err = errors.Join(err, os.RemoveAll(p.path(copyOf(p.here, name))))
 		}
+	}
 
-		if !isMissing(sops.Name(path)) {
-			err = errors.Join(err, os.RemoveAll(p.path(copyOf(name))))
-		}
-
-		return true
-	})
-
-	return err
+	return kept, err
 }
 
 // followsBundle reports whether a bundle that differs from its copy may take its place.
@@ -178,16 +175,17 @@ func (p pair) followsBundle() bool {
 // RefreshOthers copies the files beside the bundles again after an edit. Unlike Sync, it needs no nodes,
 // so that every command can afford it.
 func RefreshOthers(folder string) error {
+	folder = checkout.Resolved(folder)
 	seen := map[string]bool{} // an older directory is that of a former cluster with the same name
 
 	for _, c := range listCopies() {
-		if c.Inventory != checkout.Resolved(folder) || seen[c.cluster()] {
+		if !c.knows(folder) || seen[c.cluster()] {
 			continue
 		}
 
 		seen[c.cluster()] = true
 
-		if contents := c.changedOthers(); len(contents) > 0 {
+		if contents := c.changedOthers(folder); len(contents) > 0 {
 			if err := c.update(contents); err != nil {
 				return err
 			}
@@ -206,15 +204,15 @@ func (c *copies) update(contents map[string][]byte) error {
 }
 
 // changedOthers returns the new content of each copy whose file was edited.
-func (c *copies) changedOthers() map[string][]byte {
+func (c *copies) changedOthers(folder string) map[string][]byte {
 	contents := map[string][]byte{}
 
-	for _, name := range c.Others {
-		copied, err := os.ReadFile(c.path(copyOf(name)))
-		now, _ := input.Config.ReadBytes(filepath.Join(c.Inventory, name)) // without content, the copy stays
+	for _, name := range c.Checkouts[folder].Others {
+		copied, err := os.ReadFile(c.path(copyOf(folder, name)))
+		now, _ := input.Config.ReadBytes(filepath.Join(folder, name)) // without content, the copy stays
 
 		if err == nil && len(now) > 0 && !bytes.Equal(now, copied) {
-			contents[copyOf(name)] = now
+			contents[copyOf(folder, name)] = now
 		}
 	}
 
