@@ -19,6 +19,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/cmd/provision/shown"
+	"github.com/talos-provision/provision/internal/input/secret"
 	"github.com/talos-provision/provision/internal/safety/isolation"
 	"github.com/talos-provision/provision/internal/setup/bundlefile"
 	"github.com/talos-provision/provision/internal/setup/sops"
@@ -151,6 +152,7 @@ type flags struct {
 func Main(linkedVersion string) int {
 	version = linkedVersion
 	sops.UseCallersKey()
+	secret.BeforeDecrypting(sops.UseCallersKey)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)

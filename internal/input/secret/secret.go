@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"sync/atomic"
 	"time"
 
 	"github.com/talos-provision/provision/internal/input"
@@ -38,6 +39,11 @@ func Read(ctx context.Context, kind input.Kind, path string) (input.Text, error)
 	return Open(ctx, text)
 }
 
+var findKey atomic.Pointer[func()]
+
+// BeforeDecrypting sets a function that points sops at a key. It runs each time, because a daemon may be older than the key.
+func BeforeDecrypting(find func()) { findKey.Store(&find) }
+
 // Open decrypts a text that sops has encrypted, and returns any other as it is. The program
 // sops does the work, so every source of keys that it knows can be used.
 func Open(ctx context.Context, t input.Text) (input.Text, error) {
@@ -45,6 +51,9 @@ func Open(ctx context.Context, t input.Text) (input.Text, error) {
 		return t, nil
 	}
 	plain, err := decrypted.Get(memo.KeyOf(t.Data), func() (string, error) {
+		if find := findKey.Load(); find != nil {
+			(*find)()
+		}
 		format := input.SopsFormat(t.Data)
 		words := []string{"sops", "--decrypt", "--input-type", format, "--output-type", format, "/dev/stdin"}
 		output, err := Command{Words: words, Stdin: t.Data, Timeout: timeout}.Run(ctx)
