@@ -5,10 +5,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/setup/checkout"
 	"github.com/talos-provision/provision/internal/setup/fileset"
@@ -122,7 +124,29 @@ func (p pair) sync(nodes []inventory.Node, shared []string) error {
 
 	p.setFiles(p.here, files)
 
-	return p.update(contents)
+	if err := p.update(contents); err != nil || !input.Encrypted(contents[p.Latest]) {
+		return err
+	}
+
+	return p.removeReplacedPlain()
+}
+
+// removeReplacedPlain is for a bundle that has been encrypted. A copy from before a rotation has all keys that it has kept.
+func (c *copies) removeReplacedPlain() error {
+	names, err := fs.Glob(os.DirFS(c.dir), "*.yaml")
+
+	for _, name := range names {
+		content, _ := fileset.Read(c.path(name)) // one that cannot be read is no bundle
+		if input.Encrypted(content) {
+			continue
+		}
+
+		if keys, errParse := rotation.Parse(content); errParse == nil && c.hasReplaced(keys) {
+			err = errors.Join(err, os.Remove(c.path(name)))
+		}
+	}
+
+	return err
 }
 
 // findUncopiedOthers returns the needed files of the repository that git ignores, and that have no copy yet.

@@ -136,3 +136,37 @@ func TestAnOutdatedBundleIsKnownByItsKeys(t *testing.T) {
 		t.Errorf("the old keys count as outdated after a revert: %v", err)
 	}
 }
+
+func TestI25EncryptingABundleLeavesNoPlainCopyFromBeforeItsRotation(t *testing.T) {
+	keys, home := needs.Sops(t), t.TempDir()
+	t.Setenv("XDG_STATE_HOME", home)
+	t.Setenv("CI", "")
+
+	path, open := checkout(t, map[string]string{"configs/.gitignore": "/secrets.yaml\n"})
+	folder := filepath.Join(path, "../../nodes")
+
+	sync := func() {
+		tree, _, err := inventory.Load(folder)
+		if err == nil {
+			_, err = bundlefile.Sync(folder, tree.Nodes)
+		}
+
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	listCopies := func() []string { return must(filepath.Glob(filepath.Join(home, "provision/secrets/prod/*/*.yaml"))) }
+
+	sync()
+
+	if file := must(open()); file.Write(t.Context(), begun(file)) != nil || len(listCopies()) != 2 {
+		t.Fatalf("want the copies from before and after a rotation, got %q", listCopies())
+	}
+
+	keys.Encrypt(t, path)
+	sync()
+
+	if copies := listCopies(); len(copies) != 1 || !bytes.Equal(must(os.ReadFile(copies[0])), must(os.ReadFile(path))) {
+		t.Errorf("want only the encrypted bundle, got %q", copies)
+	}
+}
