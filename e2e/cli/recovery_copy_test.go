@@ -438,3 +438,37 @@ func TestARepositoryOfDotfilesIsLeftAlone(t *testing.T) {
 		t.Error("it has got a .gitignore")
 	}
 }
+
+func TestI25TheBMCPasswordOfABranchStaysOutOfGitAfterASwitch(t *testing.T) {
+	t.Parallel()
+
+	s := withOwnHome(bootedSite{t, t.TempDir()})
+	commitSecrets(t, s.dir, ".")
+	clitest.RunGit(t, s.dir, "switch", "--create", "first-rack")
+
+	s.put("bmc-password", markedValue+"\n")
+	s.run(strings.Join(setupAnswers, " ")+" --bmc-password-file bmc-password").says(t, exitDone)
+	commitSecrets(t, s.dir, ".")
+
+	clitest.RunGit(t, s.dir, "switch", "-")
+
+	if taken := clitest.RunGit(t, s.dir, "add", "--all", "--dry-run"); taken != "" {
+		t.Errorf("on the other branch, git would take:\n%s", taken)
+	}
+}
+
+func TestADaemonUnderSudoFindsAnAgeKeyThatIsNewerThanItself(t *testing.T) {
+	t.Parallel()
+	needs.Root(t)
+
+	site, keys, home := newCredentialSite(t, 0), needs.NewKeys(t), t.TempDir()
+	d := launchDaemon(t, site.Fleet, "SUDO_UID=65534", "SUDO_HOME="+home, "XDG_CONFIG_HOME=", "SOPS_AGE_KEY_FILE=",
+		"PATH="+filepath.Dir(keys.Program)+":"+os.Getenv("PATH"))
+	d.until("the daemon to lead", d.isReady)
+
+	bootedSite{t, home}.put(".config/sops/age/keys.txt", textOf(t, keys.KeyFile))
+	keys.Encrypt(t, site.path(rotatedBundle))
+	d.reload()
+
+	site.backup("take", "prod").says(t, exitDone)
+}

@@ -69,6 +69,12 @@ var rules = []rule{
 	{page: "docs/secrets.md", match: re(`provision init --sops`), way: executed,
 		after: `grep -qF 'ENC[' bmc-password.sops.yaml && grep -qF 'ENC[' configs/k8s-prod/secrets.sops.yaml && ls .sops.yaml ~/.config/sops/age/keys.txt &&
 [ ! -e bmc-password ] && [ ! -e configs/k8s-prod/secrets.yaml ] && provision config diff --cluster k8s-prod`},
+	{page: "docs/secrets.md", match: re(`mv (\S+registry\.yaml) \S+`), way: executed,
+		before: `echo '{apiVersion: v1alpha1, kind: RegistryAuthConfig, name: r.example.net, username: a, password: b}' >configs/k8s-prod/all/registry.yaml &&
+provision inventory validate && grep -q registry.yaml configs/k8s-prod/all/.gitignore`},
+	{page: "docs/secrets.md", match: re(`sops encrypt -i \S+`), way: executed,
+		after: `provision config render node-01 | grep -q r.example.net && ! grep sops configs/k8s-prod/all/.gitignore &&
+rm configs/k8s-prod/all/registry.sops.yaml configs/k8s-prod/all/.gitignore`},
 	{page: "docs/secrets.md", match: re(`sops updatekeys --yes (\S+)`), way: executed,
 		before: `[ -e colleague.txt ] || { age-keygen -o colleague.txt && sed -i "s/age: .*/&,$(age-keygen -y colleague.txt)/" .sops.yaml; }`,
 		as:     `opens() { HOME=/nonexistent SOPS_AGE_KEY_FILE=colleague.txt sops decrypt ${1} >/dev/null; }; ! opens && ${0} && opens`,

@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/gitignore"
 	"github.com/talos-provision/provision/internal/setup/protection"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -171,19 +172,28 @@ func (a *app) ignoreCredentials(ctx context.Context, files []string) {
 	var added []string
 
 	for _, file := range files {
-		if err := gitignore.Add(filepath.Dir(file), filepath.Base(file)); err != nil && checkout.Top(filepath.Dir(file)) != "" {
-			say(a.errOut, "warning: %v\n", err)
-		} else if machineconfig.GitIgnores(file) { // a line with "!" keeps it in git
+		err := gitignore.Add(filepath.Dir(file), filepath.Base(file))
+
+		switch {
+		case machineconfig.GitIgnores(file):
 			protection.Exclude(ctx, file)
+
 			added = append(added, rootForReports(file))
+		case checkout.Top(filepath.Dir(file)) == "": // nothing can commit it yet, and a service cannot write there
+		case err != nil:
+			say(a.errOut, "warning: %v\n", err)
+		default:
+			say(a.errOut, "warning: %s has secrets in plain text, and a line with ! in .gitignore lets git take it\n", rootForReports(file))
 		}
 	}
 
 	if len(added) > 0 {
 		say(a.errOut, "added to .gitignore, because of secrets in plain text: %s\n", strings.Join(added, ", "))
-		say(a.errOut, "To commit such a file, encrypt it with sops, and put ! before its line.\n")
+		say(a.errOut, "To commit such a file, encrypt it: %s\n", encryptingURL())
 	}
 }
+
+func encryptingURL() string { return wording.ManualURL("secrets.md#encrypt-another-file") }
 
 func (a *app) reportTracked(project string, files []string) {
 	if len(files) == 0 {

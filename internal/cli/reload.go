@@ -43,12 +43,12 @@ func (a *app) reload(ctx context.Context, commit string, timeout time.Duration) 
 	if err != nil {
 		return err
 	}
+	s.guardWorkingTree(ctx)
 	remote, err := s.runningDaemon(ctx)
 	if err != nil {
 		return err
 	}
 	defer remote.Close()
-	s.guardWorkingTree(ctx)
 	if err := remote.Reload(ctx); err != nil {
 		return webStatus(err)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/setup/gitignore"
 	"github.com/talos-provision/provision/internal/setup/layout"
+	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/inventory/schematic"
 )
 
@@ -264,6 +265,9 @@ func (a *app) writeSetup(s *setup) error {
 	}
 	if err := gitignore.Add(filepath.Dir(s.file), ignored...); err != nil {
 		return err
+	}
+	for _, name := range ignored {
+		protection.Exclude(context.Background(), filepath.Join(filepath.Dir(s.file), name))
 	}
 	for i, f := range files {
 		if err := writeNew(f.path, f.text, f.mode); err != nil {

@@ -118,7 +118,7 @@ func (a *app) convertFolder(ctx context.Context, e *encryption) error {
 		return err
 	}
 	if whole := slices.IndexFunc(s.tree.Nodes, func(n inventory.Node) bool { return n.MachineConfig != "" }); whole >= 0 {
-		say(a.errOut, "Full machine configs, such as that of %s, are left unchanged: `sops encrypt -i` encrypts them.\n", s.tree.Nodes[whole].ID())
+		say(a.errOut, "Full machine configs, such as that of %s, are left unchanged. To encrypt them, see %s\n", s.tree.Nodes[whole].ID(), encryptingURL())
 	}
 	return tell(a.out, "Next: commit the directory. New secrets are encrypted from now on.\n")
 }
