@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -34,7 +35,7 @@ var commitHints = map[string]string{
 	"talosconfig":   commitEncrypted,
 }
 
-const commitEncrypted = "copy it from a host that has it, or commit it encrypted with sops and put ! before its line"
+var commitEncrypted = "copy it from a host that has it, or commit it encrypted, as " + wording.ManualURL("secrets.md#encrypt-another-file") + " shows"
 
 // unreadable returns the problem with a file that cannot be read.
 func (s Source) unreadable(n inventory.Node, field string, l Location, err error) error {
