@@ -3,6 +3,7 @@ package chaos_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -26,11 +27,15 @@ func (s *site) plan(o order) []planned {
 	if o.verb == upgrade {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.t.Context(), orderTime)
+	// An order may be cut off, but a plan that is would make each of its losses look unannounced.
+	ctx, cancel := context.WithTimeout(s.t.Context(), 10*orderTime)
 	defer cancel()
 	args := append(s.arguments(o), "--dry-run", "-o", "json", "--config", s.ConfigFile())
-	out, _ := exec.CommandContext(ctx, s.program.path, args...).Output() // a plan that holds a node ends with status 3
+	out, err := exec.CommandContext(ctx, s.program.path, args...).Output() // a plan that holds a node ends with status 3
 	if len(out) == 0 {
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+			s.t.Logf("no plan: %v\n%s", exit, exit.Stderr)
+		}
 		return nil
 	}
 	var plan struct {
