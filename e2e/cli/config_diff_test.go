@@ -79,9 +79,15 @@ func TestBesideADaemonACommandNamesItsCommitAndWarnsOfALocalEdit(t *testing.T) {
 	advice := regexp.MustCompile(`echo .*`).FindString(s.provision("plan").err)
 	var plan printedPlan
 	clean := s.provision("plan", "-o", "json")
-	if err := json.Unmarshal([]byte(clean.out), &plan); err != nil || plan.Inventory.Commit != commit || !plan.Inventory.Daemon || strings.Contains(clean.err, "warning:") {
+	if err := json.Unmarshal([]byte(clean.out), &plan); err != nil || plan.Inventory.Commit != commit || !plan.Inventory.Daemon {
 		t.Errorf("%v: %s%s", err, clean.out, clean.err)
 	}
+
+	// This repository has its talosconfig in plain text, which deserves the one warning.
+	if strings.Count(clean.err, "warning:") != 1 || !strings.Contains(clean.err, "configs/prod/talosconfig") {
+		t.Errorf("the warnings about a checkout without edits:\n%s", clean.err)
+	}
+
 	put(t, s.Fleet, "p.yaml", "machine: {sysctls: {vm.a: '1'}}")
 	s.provision("config", "diff").says(t, exitFailed, "2 to change", "a working copy of commit "+commit[:12])
 	s.provision("config", "apply", "--no-drain", "--dry-run").says(t, exitDone, "2 to change", "a working copy of commit "+commit[:12], "p.yaml")
