@@ -205,6 +205,7 @@ func (a *app) reportTracked(project string, files []string) {
 		names[i], _ = filepath.Rel(project, file) // it is in the project
 	}
 
-	say(a.errOut, "warning: git has secrets in plain text. Replace those that were pushed. Encrypt the files with sops, or take them out of git:\n")
+	say(a.errOut, "warning: secrets are tracked in plain text. Replace those that were pushed. "+
+		"Encrypt the files with sops, or take them out of git:\n")
 	say(a.errOut, "  %s\n  %s\n", protection.UntrackCommand(project, names...), gitignore.AddCommand(project, names...))
 }
