@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/testutil/clitest"
+	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -102,7 +103,26 @@ func (w *world) readActivity() (a activity) {
 		a.probed = healths[0].Checked
 	}
 
+	a.intends = a.intends || w.awaitsComparison()
+
 	return a
+}
+
+// awaitsComparison is true until the daemon has compared the healthy nodes with a new commit. The condition of an unhealthy
+// cluster does not show that, and the comparison may start a rollout.
+func (w *world) awaitsComparison() bool {
+	info, errInfo := w.api.Inventory(w.t.Context())
+	statuses, errStatuses := w.api.Statuses(w.t.Context(), "")
+
+	if errInfo != nil || errStatuses != nil {
+		return true
+	}
+
+	return slices.ContainsFunc(statuses, func(s web.NodeStatus) bool {
+		isOutdated := !s.Sync.Checked.IsZero() && s.Sync.Checked.Before(info.Loaded)
+
+		return isOutdated && s.Health.Status == lifecycle.Healthy
+	})
 }
 
 // isIncompleteProbe is true for a probe that a busy host has not finished in its time. The next one may.
@@ -122,7 +142,7 @@ func (w *world) settle() {
 			return true
 		}
 
-		time.Sleep(300 * time.Millisecond) // each look costs the daemon four requests
+		time.Sleep(300 * time.Millisecond) // each look costs the daemon six requests
 
 		var a activity
 		if w.daemon != nil {
