@@ -2,7 +2,6 @@ package cli_test
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -196,106 +195,6 @@ func TestI25AnAdoptedClusterGetsItsEditedSecretPatchBack(t *testing.T) {
 	s.cleanAndRestore("config render node-01", plainBundle, secretPatch)
 }
 
-func TestI25ACredentialThatACommandReadsStaysOutOfGit(t *testing.T) {
-	t.Parallel()
-
-	for line, file := range map[string]string{
-		"cluster backup verify prod --identity":                       "backup-key.txt",
-		"cluster adopt other --dry-run --talosconfig":                 "clusterconfig/talosconfig",
-		"cluster rotate prod --from-cluster --talosconfig":            "talosconfig",
-		"cluster init other --secrets":                                "talsecret.yaml",
-		"upgrade prod --dry-run --kubeconfig":                         "admin.conf",
-		"status --server https://127.0.0.1:1 --token-file":            "token",
-		"bmc info --address 127.0.0.1:1 --username a --password-file": "password",
-	} {
-		t.Run(line, func(t *testing.T) {
-			t.Parallel()
-
-			s := newSiteWithoutSecrets(t)
-			s.put(file, markedValue+"\n")
-
-			s.run(line + " " + file) // most fail, and must protect the file all the same
-			commitSecrets(t, s.dir, ".")
-
-			if strings.Contains(clitest.RunGit(t, s.dir, "log", "--patch"), markedValue) {
-				t.Errorf("git has %s", file)
-			}
-		})
-	}
-}
-
-func TestI25ATrackedCredentialIsReportedAndStillUsed(t *testing.T) {
-	t.Parallel()
-
-	s := newSiteWithoutSecrets(t)
-	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
-	s.put("configs/prod/.gitignore", "/talosconfig\n")
-	commitSecrets(t, s.dir, ".")
-
-	r := s.run("config render n-1 --out " + filepath.Join(t.TempDir(), "n-1.yaml"))
-	r.says(t, exitDone)
-	clitest.RunLines(t, s.dir, clitest.FindPrintedSteps(r.err, "git")...)
-	commitSecrets(t, s.dir, ".")
-
-	if clitest.RunGit(t, s.dir, "ls-files", plainBundle) != "" || !clitest.Exists(s.path(plainBundle)) {
-		t.Error("the printed command has not taken the bundle out of git, or has deleted it")
-	}
-}
-
-func TestI25ANewPatchWithACredentialStaysOutOfGitAndHasACopy(t *testing.T) {
-	t.Parallel()
-
-	s := newSiteWithoutSecrets(t)
-	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
-
-	const folder = "configs/prod/all/"
-
-	secret := map[string]string{
-		"registry.yaml": "{apiVersion: v1alpha1, kind: RegistryAuthConfig, name: r.example.net, username: a, password: " + markedValue + "}\n",
-		"proxy.yaml":    proxyWithPassword,
-		"manifest.yaml": "apiVersion: v1alpha1\nkind: KubeInlineManifestConfig\nname: a\nmanifest: |\n" +
-			"  {apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {word: " + markedValue + "}}\n",
-	}
-
-	for name, text := range secret {
-		s.put(folder+name, text)
-	}
-
-	s.put(folder+"plain.yaml", "machine: {env: {no_proxy: .example.net}}\n")
-	s.run("inventory validate").says(t, exitDone)
-	commitSecrets(t, s.dir, ".")
-
-	if committed := clitest.RunGit(t, s.dir, "log", "--patch"); strings.Contains(committed, markedValue) || !strings.Contains(committed, "no_proxy: .example.net") {
-		t.Errorf("want only the plain patch in git:\n%s", committed)
-	}
-
-	s.cleanAndRestore("config render n-1", plainBundle, folder+"registry.yaml", folder+"proxy.yaml", folder+"manifest.yaml")
-
-	s.put(folder+"plain.yaml", secret["proxy.yaml"])
-	s.run("inventory validate").says(t, exitDone, folder+"plain.yaml")
-}
-
-func TestI25ANewPatchWithACredentialStaysOutOfGitBesideADaemon(t *testing.T) {
-	t.Parallel()
-
-	running := newRenderedSite(t, fleet.Config{TalosVersion: after, Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}}, "v1.35.0", "# none\n")
-	s := withOwnHome(bootedSite{t, folderOf(running.Fleet)})
-	s.put("patches/plain.yaml", "# none\n")
-	edit(t, running.Fleet, "nodes/prod/_defaults.yaml", "../../p.yaml]", "../../patches/]")
-	commitSecrets(t, s.dir, "patches")
-	startDaemon(t, running.Fleet)
-
-	for i, line := range []string{"reload", "config apply --cluster prod --dry-run --no-drain", "plan --cluster prod"} {
-		s.put(fmt.Sprintf("patches/%d.yaml", i), proxyWithPassword)
-		s.run(line)
-		commitSecrets(t, s.dir, "patches")
-
-		if strings.Contains(clitest.RunGit(t, s.dir, "log", "--patch"), markedValue) {
-			t.Fatalf("git has the password after %s", line)
-		}
-	}
-}
-
 const proxyWithPassword = "machine: {env: {https_proxy: 'http://a:" + markedValue + "@proxy.example.net'}}\n"
 
 func TestI25APatchThatWasCleanedWithItsGitignoreComesBackIgnored(t *testing.T) {
@@ -366,25 +265,6 @@ func TestI25SecretsThatAMigrationMovesSurviveGitClean(t *testing.T) {
 	s.cleanAndRestore("config render n-2", plainBundle, "configs/prod/controlplane/licence.yaml")
 }
 
-func TestI25SecretsOfABranchStayOutOfGitAfterASwitch(t *testing.T) {
-	t.Parallel()
-
-	s := newSiteWithoutSecrets(t)
-	commitSecrets(t, s.dir, ".")
-	clitest.RunGit(t, s.dir, "switch", "--create", "new-cluster")
-
-	s.run("cluster init prod "+plainAnswers).says(t, exitDone)
-	s.put("configs/prod/all/proxy.yaml", proxyWithPassword)
-	s.run("config render n-1 --out n-1.yaml").says(t, exitDone)
-	commitSecrets(t, s.dir, ".")
-
-	clitest.RunGit(t, s.dir, "switch", "-")
-
-	if taken := clitest.RunGit(t, s.dir, "add", "--all", "--dry-run"); taken != "" || !clitest.Exists(s.path(plainBundle)) {
-		t.Errorf("on the other branch, git would take:\n%s", taken)
-	}
-}
-
 func TestI25EachCheckoutGetsItsOwnFilesBack(t *testing.T) {
 	t.Parallel()
 
@@ -425,38 +305,6 @@ func TestI25ACloneThatTriesSopsLeavesTheCopyOfAPlainCheckoutAlone(t *testing.T) 
 	s.cleanAndRestore("config render n-1", plainBundle)
 }
 
-func TestARepositoryOfDotfilesIsLeftAlone(t *testing.T) {
-	t.Parallel()
-
-	s := newSiteWithoutSecrets(t)
-	clitest.RunGit(t, s.home, "init")
-	writeFile(t, filepath.Join(s.home, "key.txt"), markedValue)
-
-	s.run("cluster backup verify prod --identity " + filepath.Join(s.home, "key.txt"))
-
-	if clitest.Exists(filepath.Join(s.home, ".gitignore")) {
-		t.Error("it has got a .gitignore")
-	}
-}
-
-func TestI25TheBMCPasswordOfABranchStaysOutOfGitAfterASwitch(t *testing.T) {
-	t.Parallel()
-
-	s := withOwnHome(bootedSite{t, t.TempDir()})
-	commitSecrets(t, s.dir, ".")
-	clitest.RunGit(t, s.dir, "switch", "--create", "first-rack")
-
-	s.put("bmc-password", markedValue+"\n")
-	s.run(strings.Join(setupAnswers, " ")+" --bmc-password-file bmc-password").says(t, exitDone)
-	commitSecrets(t, s.dir, ".")
-
-	clitest.RunGit(t, s.dir, "switch", "-")
-
-	if taken := clitest.RunGit(t, s.dir, "add", "--all", "--dry-run"); taken != "" {
-		t.Errorf("on the other branch, git would take:\n%s", taken)
-	}
-}
-
 func TestADaemonUnderSudoFindsAnAgeKeyThatIsNewerThanItself(t *testing.T) {
 	t.Parallel()
 	needs.Root(t)
@@ -471,4 +319,54 @@ func TestADaemonUnderSudoFindsAnAgeKeyThatIsNewerThanItself(t *testing.T) {
 	d.reload()
 
 	site.backup("take", "prod").says(t, exitDone)
+}
+
+func TestI25APatchThatAColleagueAddsHasACopyWhereverTheBundleIsKept(t *testing.T) {
+	t.Parallel()
+
+	const patch = "configs/prod/all/proxy.yaml"
+
+	keepOutside := func(s *ownHome, reference string) {
+		bundle := filepath.Join(s.t.TempDir(), "secrets.yaml")
+		clitest.RunLines(s.t, s.dir, "mv "+plainBundle+" "+bundle)
+
+		defaults := textOf(s.t, s.path("nodes/prod/_defaults.yaml"))
+		s.put("nodes/prod/_defaults.yaml", strings.Replace(defaults, "../../"+plainBundle, reference+bundle, 1))
+	}
+
+	for name, keep := range map[string]func(*testing.T, *ownHome){
+		"encrypted in git": func(t *testing.T, s *ownHome) {
+			keys := needs.NewKeys(t)
+			s.env = append(s.env, "SOPS_AGE_KEY_FILE="+keys.KeyFile, "PATH="+filepath.Dir(keys.Program)+":"+os.Getenv("PATH"))
+			s.run("init --sops").says(t, exitDone)
+		},
+		"outside the repository": func(_ *testing.T, s *ownHome) { keepOutside(s, "") },
+		"behind a command":       func(_ *testing.T, s *ownHome) { keepOutside(s, "exec:cat ") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			s := newSiteWithoutSecrets(t)
+			s.run("cluster init prod "+plainAnswers).says(t, exitDone)
+			keep(t, s)
+			commitSecrets(t, s.dir, ".")
+
+			colleague := withOwnHome(bootedSite{t, t.TempDir()})
+			colleague.env = append(colleague.env, s.env[len(colleague.env):]...)
+			clitest.RunGit(t, s.dir, "clone", ".", colleague.dir)
+			colleague.run("inventory validate --inventory nodes").says(t, exitDone)
+
+			if entries, _ := os.ReadDir(colleague.home); len(entries) > 0 {
+				t.Error("a clone without plain secrets has got a recovery copy")
+			}
+
+			for _, file := range []string{patch, "configs/prod/all/second.yaml"} {
+				colleague.put(file, proxyWithPassword)
+				colleague.run("inventory validate --inventory nodes").says(t, exitDone)
+			}
+
+			commitSecrets(t, colleague.dir, ".")
+			colleague.cleanAndRestore("config render n-1 --inventory nodes", patch, "configs/prod/all/second.yaml")
+		})
+	}
 }

@@ -107,7 +107,13 @@ func (s Source) listedPatch(n inventory.Node, r inventory.Reference, l Location,
 	if err == nil {
 		return p, requireContent(n, r, p)
 	}
-	if l.Command != nil || !errors.Is(err, fs.ErrNotExist) || filepath.Base(r.Written) == filepath.Base(l.Path) {
+	if l.Command != nil || !errors.Is(err, fs.ErrNotExist) {
+		return p, err
+	}
+	if filepath.Base(r.Written) == filepath.Base(l.Path) {
+		if s.isIgnored(l.Path) {
+			err = ignoredPatch(n, r, l, "it from "+r.Field)
+		}
 		return p, err
 	}
 	named := ignoresOf(filepath.Dir(l.Path)).named(filepath.Dir(l.Path))
@@ -118,6 +124,13 @@ func (s Source) listedPatch(n inventory.Node, r inventory.Reference, l Location,
 	case c.replace(named[i]):
 		return part{}, nil
 	}
-	hint := fmt.Sprintf("%s; to drop its settings, remove the line %s from %s", commitEncrypted, named[i].line, named[i].by)
-	return p, problem(n, r.Field, inventory.RuleConfigMissing, hint, "%w", incomplete{fmt.Errorf("the patch %s is ignored by git and missing here, so the machine config would lack its settings", l.Path)})
+	return p, ignoredPatch(n, r, l, fmt.Sprintf("the line %s from %s", named[i].line, named[i].by))
+}
+
+// ignoredPatch is the problem with a patch that a clone lacks. toRemove says what makes the inventory expect it.
+func ignoredPatch(n inventory.Node, r inventory.Reference, l Location, toRemove string) error {
+	cause := fmt.Errorf("the patch %s is ignored by git and missing here, so the machine config would lack its settings", l.Path)
+	hint := commitEncrypted + "; to drop its settings, remove " + toRemove
+
+	return problem(n, r.Field, inventory.RuleConfigMissing, hint, "%w", incomplete{cause})
 }

@@ -42,6 +42,7 @@ func TestI20AMissingInputGivesNoConfig(t *testing.T) {
 		"ignored from the root": {map[string]string{".gitignore": `c/controlplane/my\ login.yaml`}, "my login.yaml"},
 		"ignored in its folder": {map[string]string{"c/all/.gitignore": "login.yaml\n"}, "login.yaml"},
 		"of a pattern":          {map[string]string{"defaults": "configPatches: [../../c/all/*.yaml]\n", "c/.gitignore": "/all/40-secrets.yaml\n"}, "all/40-secrets.yaml"},
+		"named by itself":       {map[string]string{"defaults": "configPatches: [../../c/login.yaml]\n", "c/.gitignore": "/login.yaml\n"}, "c/login.yaml"},
 		"truncated":             {map[string]string{"c/.gitignore": "/all/40-secrets.yaml\n", "c/all/40-secrets.yaml": ""}, "all/40-secrets.yaml"},
 		"a truncated data file": {map[string]string{
 			"defaults": layered + "dataFiles: [../../c/data.yaml]\n", ".gitignore": "data.yaml\n", "c/data.yaml": "\ufeff\r\n",

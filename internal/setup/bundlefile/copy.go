@@ -48,6 +48,8 @@ type index struct {
 type checkoutFiles struct {
 	// Bundle is an absolute path, or "" for whole configs.
 	Bundle string `json:"bundle,omitempty"`
+	// Digest recognises a bundle that has no copy, without a decryption.
+	Digest string `json:"digest,omitempty"`
 	// Others are the cluster's other files with secrets, relative to the inventory.
 	Others []string `json:"others,omitempty"`
 }

@@ -126,6 +126,10 @@ func (p pair) withKeys(candidates []*copies) (_ pair, found bool) {
 		if latest, err := os.ReadFile(p.path(p.Latest)); err == nil && bytes.Equal(latest, p.stored) {
 			return p, true
 		}
+
+		if p.Latest == "" && p.Checkouts[p.here].Digest == digestOf(p.stored) {
+			return p, true
+		}
 	}
 
 	if len(candidates) == 0 {

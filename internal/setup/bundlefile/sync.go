@@ -27,7 +27,7 @@ func Sync(folder string, nodes []inventory.Node, shared ...string) (created []st
 		return nil, nil
 	}
 
-	created = keepFirst(folder, nodes)
+	created = keepFirst(folder, nodes, shared)
 
 	for _, p := range findPairs(folder, nodes) {
 		err = errors.Join(err, p.sync(nodes, shared))
@@ -36,8 +36,8 @@ func Sync(folder string, nodes []inventory.Node, shared ...string) (created []st
 	return created, err
 }
 
-// keepFirst copies the bundle of each cluster that has no copies on this host. A host without a place for them gets none.
-func keepFirst(folder string, nodes []inventory.Node) (dirs []string) {
+// keepFirst copies the secrets of each cluster that has no copies on this host. A host without a place for them gets none.
+func keepFirst(folder string, nodes []inventory.Node, shared []string) (dirs []string) {
 	source, seen := machineconfig.Source{Inventory: folder}, map[string]bool{}
 	for _, p := range findPairs(folder, nodes) {
 		seen[p.node.Cluster] = true
@@ -50,7 +50,8 @@ func keepFirst(folder string, nodes []inventory.Node) (dirs []string) {
 
 		seen[n.Cluster] = true
 
-		if secrets, found := findUncopied(source, n); found {
+		p := pair{source: source, node: n, here: checkout.Resolved(folder)}
+		if secrets, found := p.findUncopied(nodes, shared); found {
 			if dir, err := secrets.Keep(); err == nil {
 				dirs = append(dirs, dir)
 			}
@@ -60,34 +61,36 @@ func keepFirst(folder string, nodes []inventory.Node) (dirs []string) {
 	return dirs
 }
 
-// findUncopied only takes a bundle that git ignores by a line like ours. Any other may have been decrypted for one command.
-func findUncopied(source machineconfig.Source, n inventory.Node) (_ New, found bool) {
-	path, err := pathOf(source, n)
-	if err != nil {
+// findUncopied returns the secrets of a cluster that may exist only in this checkout. A bundle that is encrypted, or kept
+// elsewhere, is not one of them, but a patch that a colleague adds beside it is.
+func (p pair) findUncopied(nodes []inventory.Node, shared []string) (_ New, found bool) {
+	secrets := New{Cluster: p.node.Cluster, Inventory: p.source.Inventory, Endpoint: p.node.ClusterEndpoint}
+
+	path, _ := pathOf(p.source, p.node) // a command that prints the bundle has no path
+	if bundle, isIgnored := readIgnored(path); isIgnored && isIgnoredByName(bundle) {
+		secrets.Bundle = bundle
+	} else if others := p.findUncopiedOthers(nil, p.listNeeded(nodes, shared)); slices.ContainsFunc(others, isIgnoredByName) {
+		secrets.Others = others
+	} else {
 		return New{}, false
 	}
 
-	lines, _ := fileset.Read(filepath.Join(filepath.Dir(path), ".gitignore")) // one that cannot be read has no line
-	if gitignore.MissingLines(lines, filepath.Base(path)) != "" {
-		return New{}, false
-	}
+	keys, err := p.source.Bundle(p.node)
+	secrets.Keys = keys
 
-	bundle, isIgnored := readIgnored(path)
-	if !isIgnored {
-		return New{}, false
-	}
+	return secrets, err == nil // whoever needs the bundle reports that
+}
 
-	keys, err := source.Bundle(n)
-	if err != nil { // whoever needs the bundle reports that
-		return New{}, false
-	}
+// isIgnoredByName reports whether git ignores a file by a line like ours. Any other may have been decrypted for one command.
+func isIgnoredByName(f fileset.File) bool {
+	lines, _ := fileset.Read(filepath.Join(filepath.Dir(f.Path), ".gitignore")) // one that cannot be read has no line
 
-	return New{Cluster: n.Cluster, Inventory: source.Inventory, Endpoint: n.ClusterEndpoint, Keys: keys, Bundle: bundle}, true
+	return gitignore.MissingLines(lines, filepath.Base(f.Path)) == ""
 }
 
 // readIgnored returns a plain file that git ignores.
 func readIgnored(path string) (_ fileset.File, isIgnored bool) {
-	if !machineconfig.GitIgnores(path) {
+	if path == "" || !machineconfig.GitIgnores(path) {
 		return fileset.File{}, false
 	}
 
@@ -97,7 +100,8 @@ func readIgnored(path string) (_ fileset.File, isIgnored bool) {
 }
 
 func (p pair) sync(nodes []inventory.Node, shared []string) error {
-	if p.stored == nil { // the files are lost, or the configs are whole
+	isPrinted := p.bundle == "" && p.node.GeneratesConfig()
+	if p.stored == nil && !isPrinted { // the files are lost, or the configs are whole
 		return nil
 	}
 
@@ -113,12 +117,20 @@ func (p pair) sync(nodes []inventory.Node, shared []string) error {
 		return err
 	}
 
-	files := checkoutFiles{Bundle: checkout.Resolved(p.bundle), Others: kept}
+	files := checkoutFiles{Others: kept}
+	if !isPrinted {
+		files.Bundle = checkout.Resolved(p.bundle)
+	}
+
+	if !isPrinted && p.Latest == "" {
+		files.Digest = digestOf(p.stored)
+	}
+
 	for _, f := range p.findUncopiedOthers(kept, needed) {
 		files.take(contents, p.here, f)
 	}
 
-	if len(contents) == 0 && files.Bundle == before.Bundle && slices.Equal(files.Others, before.Others) {
+	if len(contents) == 0 && files.Bundle == before.Bundle && files.Digest == before.Digest && slices.Equal(files.Others, before.Others) {
 		return nil
 	}
 
