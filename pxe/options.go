@@ -3,13 +3,10 @@
 package pxe
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"net/http"
 	"net/netip"
-	"net/url"
 	"strings"
 
 	"github.com/talos-provision/provision/pxe/dhcp"
@@ -26,16 +23,13 @@ const (
 // Options configures Services.
 type Options struct {
 	// DHCP configures the DHCP server. nil means that another server gives the boot files. An empty
-	// BootURL is filled in from BaseURL, or from ServerAddress and the port of HTTP. With several
+	// BootURL is filled in from ServerAddress and the port of HTTP. With several
 	// interfaces, each has its own URL.
 	DHCP *dhcp.Options
 	// TFTP configures the TFTP server. Autoexec is filled in, and an empty IPXEDir is that of HTTP.
 	TFTP tftp.Options
 	// HTTP configures the HTTP server, which is always needed.
 	HTTP HTTP
-	// BaseURL is the URL at which machines reach the HTTP server, such as http://10.0.0.1:8080. If it is
-	// empty, machines use the address of this host that they have used already. This is right unless there is NAT.
-	BaseURL string
 	// Log is for the services without their own log. nil discards.
 	Log *slog.Logger
 }
@@ -51,9 +45,6 @@ type HTTP struct {
 func (o Options) withDefaults() (Options, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
-	}
-	if err := o.useBaseURL(); err != nil {
-		return o, err
 	}
 	orDefault(&o.HTTP.Listen, defaultHTTP)
 	if _, _, err := net.SplitHostPort(o.HTTP.Listen); err != nil {
@@ -71,7 +62,6 @@ func (o Options) withDefaults() (Options, error) {
 	if o.DHCP != nil {
 		d := *o.DHCP
 		orDefault(&d.Listen, defaultDHCP)
-		orDefault(&d.BootURL, o.BaseURL)
 		d.Listen = anyAddress(d.Listen)
 		if d.Log == nil {
 			d.Log = o.Log
@@ -79,22 +69,6 @@ func (o Options) withDefaults() (Options, error) {
 		o.DHCP = &d
 	}
 	return o, nil
-}
-
-// useBaseURL checks BaseURL, and hands it to the HTTP server.
-func (o *Options) useBaseURL() error {
-	base := strings.TrimRight(o.BaseURL, "/")
-	if o.BaseURL = base; base == "" {
-		return nil
-	}
-	// A BIOS iPXE has no TLS, and scripts contain the URL without quotes. The error does not repeat it, because it may hold a password.
-	if u, err := url.Parse(base); err != nil || u.Scheme != "http" || u.Host == "" || u.User != nil || strings.ContainsAny(base, " \t\r\n?$#;|&") {
-		return errors.New("the base URL is not a plain http URL; use the form http://ADDRESS:PORT")
-	}
-	if o.HTTP.BaseURL == nil {
-		o.HTTP.BaseURL = func(*http.Request) string { return base }
-	}
-	return nil
 }
 
 func orDefault(s *string, value string) {
@@ -128,9 +102,6 @@ func bootURL(o Options, http netip.AddrPort) string {
 // scriptURL is the base URL for a TFTP client. It uses the address of this host that the client
 // used for TFTP.
 func scriptURL(o Options, http netip.AddrPort, local netip.Addr) string {
-	if o.BaseURL != "" {
-		return o.BaseURL
-	}
 	if !local.IsValid() || local.IsUnspecified() {
 		if o.DHCP != nil && o.DHCP.ServerAddress.IsValid() {
 			local = o.DHCP.ServerAddress

@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"bytes"
 	"encoding/hex"
+	"log/slog"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -305,4 +307,15 @@ func words(all []Result) string {
 		words = append(words, string(r))
 	}
 	return strings.Join(words, " ")
+}
+
+func TestTheLogHasALineForEachCheck(t *testing.T) {
+	t.Parallel()
+	var log bytes.Buffer
+	Run(t.Context(), Options{Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	for _, c := range checks {
+		if !strings.Contains(log.String(), "check="+c.name+" ") {
+			t.Errorf("%s is missing in:\n%s", c.name, &log)
+		}
+	}
 }

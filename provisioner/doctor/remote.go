@@ -24,17 +24,6 @@ type BMC struct {
 	Node string
 	// Config is the configuration that a run would use. The account is not used.
 	Config bmc.Config
-
-	// Address is used if Config has none, together with the fields below.
-	//
-	// Deprecated: Set Config.Address.
-	Address string
-	// Deprecated: Set the fields of Config with these names.
-	Insecure, LegacyTLS bool
-	// Deprecated: Set Config.CAFile.
-	CAFile string
-	// Deprecated: Set Config.Fingerprint to these bytes in hex.
-	Fingerprint []byte
 }
 
 // bmcParallel limits the connections at the same time. Each BMC gets one (I10).
@@ -46,7 +35,7 @@ func checkBMCs(ctx context.Context, h *host) []Finding {
 	var answers atomic.Bool
 	var group errgroup.Group
 	group.SetLimit(bmcParallel)
-	targets := once(withConfigs(h.BMCs))
+	targets := once(h.BMCs)
 	for _, b := range targets {
 		group.Go(func() error {
 			if f, err := h.reach(ctx, b); err != nil {

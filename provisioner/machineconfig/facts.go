@@ -14,7 +14,6 @@ type facts struct {
 	kinds       []string
 	machineType string
 	hostname    string
-	clusterName string
 	endpoint    string
 	kubernetes  string
 	images      map[talos.Component]componentImage
@@ -84,7 +83,6 @@ func (f *facts) readV1Alpha1(d *yaml.Node) {
 	setText(&f.machineType, scalar(d, "machine", "type"))
 	setText(&f.hostname, scalar(d, "machine", "network", "hostname"))
 	setText(&f.kubernetes, versionOfImage(scalar(d, "machine", "kubelet", "image")))
-	setText(&f.clusterName, scalar(d, "cluster", "clusterName"))
 	setText(&f.endpoint, scalar(d, "cluster", "controlPlane", "endpoint"))
 	setText(&f.machineCA, scalar(d, "machine", "ca", "crt"))
 	f.subnets.read(find(d, "cluster", "network"))
@@ -113,7 +111,6 @@ func (f *facts) readV1Alpha1(d *yaml.Node) {
 }
 
 func (f *facts) readKubeCluster(d *yaml.Node) {
-	setText(&f.clusterName, scalar(d, "clusterName"))
 	setText(&f.endpoint, scalar(d, "endpoint"))
 }
 

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/siderolabs/crypto/x509"
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 	"gopkg.in/yaml.v3"
@@ -225,4 +226,25 @@ func fragments(secret string) []string {
 		list = append(list, secret[i:i+length])
 	}
 	return list
+}
+
+func TestAnAccessHasTheHostsAndRolesOfItsContext(t *testing.T) {
+	t.Parallel()
+	ca := newCA(t)
+	config, err := clientconfig.FromBytes(talosconfig(t, ca, ca, time.Now().Add(time.Hour)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	config.Contexts[config.Context].Nodes = []string{"10.0.0.9"}
+	data, err := config.Bytes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	access, err := talos.ParseAccess(data, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff([][]string{{"127.0.0.1"}, {"10.0.0.9"}, {"os:admin"}}, [][]string{access.Endpoints, access.Nodes, access.Roles}); diff != "" {
+		t.Errorf("endpoints, nodes and roles (-want +got):\n%s", diff)
+	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/google/go-cmp/cmp"
+	"github.com/siderolabs/talos/pkg/machinery/meta"
 	configres "github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"google.golang.org/grpc/codes"
@@ -132,5 +133,18 @@ func TestDetailsTellTheDefaultBootEntryOrThatItIsUnknown(t *testing.T) {
 				t.Errorf("details = %+v, %v", got, err)
 			}
 		})
+	}
+}
+
+func TestDetailsHaveTheKindOfKernelAndTheFallback(t *testing.T) {
+	t.Parallel()
+	booted := runtime.NewSecurityStateSpec(runtime.NamespaceName)
+	booted.TypedSpec().BootedWithUKI = true
+	fallback := runtime.NewMetaKey(runtime.NamespaceName, runtime.MetaKeyTagToID(meta.Upgrade))
+	fallback.TypedSpec().Value = "A"
+	n := newNode(t, "v1.13.9", noArgs)
+	n.resources = append(n.resources, booted, fallback)
+	if got, err := n.admin(t).Details(t.Context(), "127.0.0.1"); err != nil || !got.BootedWithUKI || got.UpgradeFallback != "A" {
+		t.Errorf("details = %+v, %v", got, err)
 	}
 }

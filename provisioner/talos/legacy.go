@@ -18,22 +18,17 @@ var upgradeModes = map[RebootMode]machine.UpgradeRequest_RebootMode{
 
 // upgradeLegacy sends the order. The node pulls the image and checks etcd before it answers, and
 // installs afterwards.
-func upgradeLegacy(ctx context.Context, c *session, host string, request UpgradeRequest, result *UpgradeResult) error {
+func upgradeLegacy(ctx context.Context, c *session, host string, request UpgradeRequest) error {
 	if err := request.check(ctx, c, host); err != nil {
 		return err
 	}
-	answer, err := c.UpgradeWithOptions(ctx, //nolint:staticcheck // older versions have no other call
+	_, err := c.UpgradeWithOptions(ctx, //nolint:staticcheck // older versions have no other call
 		client.WithUpgradeImage(request.Image),
 		client.WithUpgradeRebootMode(upgradeModes[request.Mode]),
 		client.WithUpgradeStage(request.Stage),
-		client.WithUpgradeForce(request.Force),
-		client.WithUpgradePreserve(request.Preserve),
 	)
 	if err != nil {
 		return legacyError(ctx, c, host, request.Image, err)
-	}
-	for _, message := range answer.GetMessages() {
-		result.Ack, result.ActorID = message.GetAck(), message.GetActorId()
 	}
 	return nil
 }

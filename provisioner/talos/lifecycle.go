@@ -14,9 +14,8 @@ import (
 
 // upgradeLifecycle pulls the image and runs the installer. It always pulls, because an image from
 // an earlier pull may have been deleted.
-func upgradeLifecycle(ctx context.Context, c *session, host string, request UpgradeRequest, result *UpgradeResult) error {
+func upgradeLifecycle(ctx context.Context, c *session, host string, request UpgradeRequest) error {
 	lines := &installerLines{redact: redactorFor(ctx, c, request.Image), emit: request.Line}
-	defer func() { result.Lines = lines.kept }()
 	where := chooseInstallerImages(ctx, c)
 	name, err := pullImage(ctx, c, host, request.Image, where, nil)
 	if err != nil {
@@ -38,7 +37,6 @@ func upgradeLifecycle(ctx context.Context, c *session, host string, request Upgr
 			lines.write(said.Message)
 		case *machine.LifecycleServiceInstallProgress_ExitCode:
 			lines.flush()
-			result.Exited, result.ExitCode = true, said.ExitCode
 			if said.ExitCode == 0 {
 				return nil
 			}

@@ -2,7 +2,9 @@ package talos_test
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
+	"encoding/base64"
 	"errors"
 	"io"
 	"net"
@@ -263,4 +265,20 @@ func listenAt(t *testing.T, address string) net.Listener {
 	}
 	t.Cleanup(func() { _ = l.Close() })
 	return l
+}
+
+func TestTheFingerprintIsThatOfTheServersKey(t *testing.T) {
+	t.Parallel()
+	node := startNode(t, talosnode.Start, config("v1.13.9"))
+	dialer := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}}
+	conn, err := dialer.DialContext(t.Context(), "tcp", node.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	sum := sha256.Sum256(conn.(*tls.Conn).ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo)
+	got := talos.Prober{Port: portOf(node.Addr())}.Probe(t.Context(), "127.0.0.1").Fingerprint
+	if want := base64.StdEncoding.EncodeToString(sum[:]); got != want {
+		t.Errorf("the fingerprint is %q, want %q", got, want)
+	}
 }

@@ -20,7 +20,6 @@ const (
 var rebootModes = map[RebootMode]machine.RebootRequest_Mode{
 	RebootDefault:    machine.RebootRequest_DEFAULT,
 	RebootPowercycle: machine.RebootRequest_POWERCYCLE,
-	RebootForce:      machine.RebootRequest_FORCE,
 }
 
 // Reboot reboots the node. It returns when the node has accepted the order. A new Running.BootID

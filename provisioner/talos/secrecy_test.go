@@ -13,6 +13,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"google.golang.org/grpc/codes"
 	"gopkg.in/yaml.v3"
 
@@ -185,5 +186,17 @@ func TestRealDecoderErrorsAreKeptWithoutValues(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestI9TheKernelCommandLineHasNoToken(t *testing.T) {
+	t.Parallel()
+	line := runtime.NewKernelCmdline()
+	line.TypedSpec().Cmdline = "console=tty0 talos.config=http://10.0.0.1:8080/config/TOKEN talos.config.inline=KLUv siderolink.api=https://omni?jointoken=TOKEN agent.authKey=TOKEN vconsole.keymap=de quiet"
+	n := newNode(t, "v1.13.9", noArgs)
+	n.resources = append(n.resources, line)
+	const want = "console=tty0 talos.config=[hidden] talos.config.inline=[hidden] siderolink.api=[hidden] agent.authKey=[hidden] vconsole.keymap=de quiet"
+	if got := n.admin(t).Inspect(t.Context(), "127.0.0.1").Cmdline; got != want {
+		t.Errorf("the command line is %q, want %q", got, want)
 	}
 }

@@ -2,7 +2,6 @@ package talos
 
 import (
 	"context"
-	"fmt"
 	"time"
 )
 
@@ -30,11 +29,7 @@ type UpgradeRequest struct {
 	// Stage runs the installer during the next boot (Legacy only). The node still reboots at once
 	// (siderolabs/talos#6150).
 	Stage bool
-	// Force skips the node's own check of etcd (Legacy only).
-	Force bool
-	// Preserve keeps the data of etcd (Legacy only). Talos 1.8 and later always do.
-	Preserve bool
-	// Mode is how the node reboots (Legacy only). RebootForce is not supported.
+	// Mode is how the node reboots (Legacy only).
 	Mode RebootMode
 	// Line is called with each line of the installer (Lifecycle only). It may be nil.
 	Line func(string)
@@ -58,12 +53,13 @@ type UpgradeRequest struct {
 // the version that runs. See UpgradeRequest.Check.
 func (a Admin) Upgrade(ctx context.Context, host string, request UpgradeRequest) error {
 	return a.changeWithin(ctx, request.Timeout, host, func(ctx context.Context, c *session) error {
-		return request.send(ctx, c, host, new(UpgradeResult))
+		if request.API == Legacy {
+			return upgradeLegacy(ctx, c, host, request)
+		}
+
+		return upgradeLifecycle(ctx, c, host, request)
 	})
 }
-
-// legacyOptions reports whether the request has options that Lifecycle cannot honour.
-func (r UpgradeRequest) legacyOptions() bool { return r.Stage || r.Force || r.Preserve }
 
 // check calls Check. It looks at the lock first, because an installer that ends later changes what is
 // read afterwards.
@@ -83,17 +79,4 @@ func (r UpgradeRequest) check(ctx context.Context, c *session, host string) erro
 		return err
 	}
 	return r.Check(seen, details)
-}
-
-// send makes the call, and notes the node's answer in result.
-func (r UpgradeRequest) send(ctx context.Context, c *session, host string, result *UpgradeResult) error {
-	switch {
-	case r.Mode == RebootForce:
-		return fmt.Errorf("upgrading %s: an upgrade cannot force a reboot; choose another Mode", host)
-	case r.API == Legacy:
-		return upgradeLegacy(ctx, c, host, r, result)
-	case r.legacyOptions():
-		return fmt.Errorf("upgrading %s: Stage, Force and Preserve need the API %q; choose it, or omit them", host, Legacy)
-	}
-	return upgradeLifecycle(ctx, c, host, r, result)
 }

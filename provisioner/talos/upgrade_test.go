@@ -44,10 +44,11 @@ func TestLegacyUpgradeHandsItsOptionsOn(t *testing.T) {
 	n := newNode(t, "v1.12.11", noArgs)
 	request := upgradeBy(talos.Legacy)
 	request.Mode = talos.RebootPowercycle
+	request.Stage = true
 	if err := n.admin(t).Upgrade(t.Context(), "127.0.0.1", request); err != nil {
 		t.Fatal(err)
 	}
-	want := &machine.UpgradeRequest{Image: installer, RebootMode: machine.UpgradeRequest_POWERCYCLE}
+	want := &machine.UpgradeRequest{Image: installer, Stage: true, RebootMode: machine.UpgradeRequest_POWERCYCLE}
 	if diff := cmp.Diff(want, n.machine.request, protocmp.Transform()); diff != "" {
 		t.Errorf("request (-want +got):\n%s", diff)
 	}

@@ -165,10 +165,7 @@ func chooseInstaller(p planner, m Machine, n *PlanNode) []Finding {
 		return nil
 	}
 	image := factoryImage(cmp.Or(m.Registry, p.Registry), n.TargetSchematic, m.SecureBoot, n.next())
-	if n.Image = image.String(); m.Image != "" {
-		n.Image = m.Image
-		return checkNamedImage(m, n.Stops, image)
-	}
+	n.Image = image.String()
 	return nil
 }
 

@@ -29,10 +29,6 @@ type Member struct {
 	Registry string
 	// SecureBoot is true if the node boots the signed image.
 	SecureBoot bool
-	// Image is the installer to use. Empty means the Image Factory's.
-	//
-	// Deprecated: Set Options.Registry and Schematic, which name the image of every stop.
-	Image string
 	// Chassis identifies the chassis. Two nodes of one chassis are never upgraded at the same time. Empty means
 	// that the node shares none.
 	Chassis string

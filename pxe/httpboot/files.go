@@ -106,11 +106,7 @@ func (h *Handler) serveFile(w *response, r *http.Request, ref assets.Ref) {
 		return
 	}
 	start := time.Now()
-	open := h.opts.Assets.OpenCached
-	if h.opts.Allow != nil && h.opts.Allow(ref) {
-		open = h.opts.Assets.Open
-	}
-	f, info, err := open(r.Context(), ref)
+	f, info, err := h.opts.Assets.OpenCached(r.Context(), ref)
 	if err != nil {
 		h.imageFailed(w, r, ref, start, err)
 		return

@@ -26,12 +26,6 @@ type Options struct {
 	// Assets holds kernels and initramfs files. Only cached files are served, because a stranger
 	// must not cause downloads.
 	Assets *assets.Cache
-	// Allow makes an exception for the files for which it returns true. They are fetched from the
-	// factory when a client asks. nil allows none.
-	Allow func(assets.Ref) bool
-	// BaseURL returns the URL at which the client reaches this server, without a slash at its end.
-	// nil means the address at which the connection arrived. This is right unless there is NAT.
-	BaseURL func(*http.Request) string
 	// IPXEDir holds the iPXE binaries.
 	IPXEDir string
 	// OnScript is called for every machine that was told what to boot, by a script, a UKI or a 404
@@ -90,9 +84,6 @@ func New(o Options) *Handler {
 	if o.StallTimeout <= 0 {
 		o.StallTimeout = time.Minute
 	}
-	if o.BaseURL == nil {
-		o.BaseURL = localURL
-	}
 	return &Handler{opts: o, log: o.Log, slots: newAdmission(o.MaxTransfers), etags: map[string]etag{}}
 }
 
@@ -128,7 +119,7 @@ func (h *Handler) route(w *response, r *http.Request) What {
 		h.serveScript(w, r)
 		return WhatScript
 	case path.Base(clean) == "autoexec.ipxe":
-		text(w, http.StatusOK, Autoexec(h.opts.BaseURL(r)))
+		text(w, http.StatusOK, Autoexec(localURL(r)))
 		return WhatAutoexec
 	case strings.HasPrefix(clean, "/ipxe/"):
 		h.serveBinary(w, r, binaryName(clean))
@@ -153,7 +144,7 @@ func (h *Handler) route(w *response, r *http.Request) What {
 // serveScript always answers with a script, whatever was sent. After an error, iPXE would try its
 // next NIC, and UEFI would open its menu (I3).
 func (h *Handler) serveScript(w *response, r *http.Request) {
-	base := h.opts.BaseURL(r)
+	base := localURL(r)
 	if r.URL.RawQuery == "" {
 		// A BIOS iPXE uses the plain URL from its DHCP answer.
 		text(w, http.StatusOK, afterDHCP(base))
