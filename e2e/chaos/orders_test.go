@@ -109,7 +109,7 @@ func (s *site) arguments(o order) []string {
 	with(o.verb == upgrade, "upgrade", "--to", s.story.next)
 	with(o.verb == upgrade && len(s.story.spares) > 0, "--exclude", names(s.story.all()[s.story.members():]))
 	with(o.verb == upgrade && s.story.controlPlanes == 1, "--single-node")
-	with(o.verb == upgrade && !s.story.needsKubernetes(), "--no-drain", "--kubernetes-version", "v1.34.0")
+	with(o.verb == upgrade && !s.story.needsKubernetes(), "--no-drain", "--running-kubernetes", "v1.34.0")
 	return args
 }
 

@@ -97,7 +97,7 @@ func TestI21ANodeThatRunsFromTheNetworkIsOutOfSyncUntilAnUpgradeInstallsIt(t *te
 			}
 			health().says(t, exitFailed, "out of sync")
 
-			s.command("--no-drain", "--kubernetes-version", "v1.33.0", "--single-node", "--yes").says(t, exitDone)
+			s.command("--no-drain", "--running-kubernetes", "v1.33.0", "--single-node", "--yes").says(t, exitDone)
 			if m.Installers() != 1 {
 				t.Errorf("%d installers have run, want one", m.Installers())
 			}

@@ -146,7 +146,7 @@ func TestUpgradeOverTwoMinorsNamesTheStopsAndTakesThem(t *testing.T) {
 	s := newUpgradeSite(t, fleet.Config{
 		Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}, TalosVersion: "v1.12.4", Releases: []string{"v1.12.11", "v1.12.12", "v1.13.9", after},
 	})
-	args := slices.Concat(withoutKubernetes, []string{"--kubernetes-version", "v1.34.0", "--single-node", "--yes", "--to", after})
+	args := slices.Concat(withoutKubernetes, []string{"--running-kubernetes", "v1.34.0", "--single-node", "--yes", "--to", after})
 	s.command(args...).says(t, exitRefused, "path", "v1.12.4 -> v1.12.12 -> v1.13.9 -> "+after, "--stops")
 	if diff := cmp.Diff(s.each(1), s.boots()); diff != "" {
 		t.Errorf("boots (-want +got):\n%s", diff)

@@ -88,7 +88,7 @@ func (s upgradeSite) command(args ...string) result {
 }
 
 // withoutKubernetes has the flags for sites that have no Kubernetes API.
-var withoutKubernetes = []string{"--no-drain", "--kubernetes-version", "v1.36.0"}
+var withoutKubernetes = []string{"--no-drain", "--running-kubernetes", "v1.36.0"}
 
 // run upgrades without Kubernetes and returns the result and the events.
 func (s upgradeSite) run(args ...string) (result, []store.Event) {

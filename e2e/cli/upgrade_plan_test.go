@@ -66,7 +66,7 @@ func TestUpgradeIsRefusedByItsPlan(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			args := append([]string{"--no-drain", "--kubernetes-version", "v1.36.0"}, tt.args...)
+			args := append([]string{"--no-drain", "--running-kubernetes", "v1.36.0"}, tt.args...)
 			if tt.name != "nobody to ask" {
 				args = append(args, "--yes")
 			}
@@ -78,7 +78,7 @@ func TestUpgradeIsRefusedByItsPlan(t *testing.T) {
 	}
 	// Any answer but yes means no. The question names this node.
 	r := provisionAt(t, strings.NewReader("no\n"), true, "upgrade", "--config", s.ConfigFile(), "--cluster", "prod",
-		"--no-drain", "--kubernetes-version", "v1.36.0", "--single-node", "--to", after)
+		"--no-drain", "--running-kubernetes", "v1.36.0", "--single-node", "--to", after)
 	r.says(t, exitRefused, "These nodes of prod (1) will be UPGRADED to Talos "+after, "1. node-01", "not confirmed: nothing was touched")
 }
 

@@ -24,7 +24,7 @@ func TestUpgradeTakesEachNodeOnceAndTheLeaderLast(t *testing.T) {
 	}
 	untouched(t, s.Machines()...)
 	noSessions(t, s.Fleet)
-	if r := s.command("--to", after, "--no-drain", "--kubernetes-version", "v1.36.0", "--yes"); r.status != exitDone {
+	if r := s.command("--to", after, "--no-drain", "--running-kubernetes", "v1.36.0", "--yes"); r.status != exitDone {
 		t.Errorf("the second run: %+v", r)
 	}
 	if diff := cmp.Diff(s.each(2), s.boots()); diff != "" {

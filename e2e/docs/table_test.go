@@ -208,10 +208,10 @@ for i in $$(seq 300); do [ -e .demo/ready ] && break; sleep 0.1; done; [ -e .dem
 	{match: re(`sudo provision upgrade .* --method pxe`), way: elsewhere, by: "TestANodeThatCannotBootItsUpgradeComesBackByThePrintedCommand"},
 	{match: re(`provision upgrade --cluster k8s-prod --kubernetes inventory( --dry-run)?`), way: elsewhere, by: "TestI8KubernetesIsUpgradedComponentByComponentAlsoWhenKilled"},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1 --dry-run`), way: executed,
-		as: `${0} --no-drain --kubernetes-version v1.34.0`, status: 3, says: `\(path\)`},
+		as: `${0} --no-drain --running-kubernetes v1.34.0`, status: 3, says: `\(path\)`},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1`), way: elsewhere, by: "TestTheDemoOfUpgradesTakesAClusterTwoMinorVersionsUp"},
-	{match: re(`provision upgrade --cluster k8s-prod --stops --dry-run`), way: executed, as: `${0} --no-drain --kubernetes-version v1.34.0`},
-	{match: re(`provision upgrade --cluster k8s-prod --stops --canary node-04`), way: executed, as: `${0} --no-drain --kubernetes-version v1.34.0`, says: `4 upgraded, 0 failed`},
+	{match: re(`provision upgrade --cluster k8s-prod --stops --dry-run`), way: executed, as: `${0} --no-drain --running-kubernetes v1.34.0`},
+	{match: re(`provision upgrade --cluster k8s-prod --stops --canary node-04`), way: executed, as: `${0} --no-drain --running-kubernetes v1.34.0`, says: `4 upgraded, 0 failed`},
 	{match: re(`provision resume --cluster k8s-prod`), way: elsewhere, by: "TestI24TheNextCommandClearsEveryBlocker"},
 	{match: re(`provision upgrade --cluster k8s-prod --to v1\.14\.1 --stops --no-drain --running-kubernetes v1\.34\.0`), way: executed, says: `4 upgraded, 0 failed`},
 }

@@ -87,7 +87,6 @@ func TestTabCompletesFromTheInventory(t *testing.T) {
 		"status -o ?":                               {[]string{"table", "json", "yaml", "wide", "name"}, none},
 		"plan -o m?":                                {[]string{"markdown"}, none},
 		"inventory validate -o g?":                  {[]string{"github", "gitlab"}, none},
-		"inventory validate --format s?":            {[]string{"sarif"}, none},
 		"inventory render --format ?":               {[]string{"dnsmasq", "ipxe"}, none},
 		"--until ?":                                 {[]string{"maintenance", "configured", "installed", "ready"}, none},
 		"plan --until r?":                           {[]string{"ready"}, none},

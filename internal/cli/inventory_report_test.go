@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Both -o and --format accept the formats of reports. Every format contains the findings.
+// Every format contains the findings.
 func TestValidateWritesReportsForForges(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -19,17 +19,12 @@ func TestValidateWritesReportsForForges(t *testing.T) {
 	for format, want := range map[string]string{
 		"gitlab": `"severity": "blocker"`, "github": "::error file=", "sarif": `"level": "error"`, "json": `"severity": "error"`, "table": "errors: 2",
 	} {
-		for _, flag := range []string{"-o", "--format"} {
-			if format == "table" && flag == "--format" {
-				continue
-			}
-			r := provision(t, "inventory", "validate", "--inventory", dir, flag, format)
-			if r.status != exitUsage || !strings.Contains(r.out, want) || !strings.Contains(r.out, "a/n1.yaml") || r.err != "" {
-				t.Errorf("%s %s: status %d, %s%s", flag, format, r.status, r.out, r.err)
-			}
-			if asJSON := format != "github" && format != "table"; asJSON != json.Valid([]byte(r.out)) {
-				t.Errorf("%s %s: JSON is %t", flag, format, !asJSON)
-			}
+		r := provision(t, "inventory", "validate", "--inventory", dir, "-o", format)
+		if r.status != exitUsage || !strings.Contains(r.out, want) || !strings.Contains(r.out, "a/n1.yaml") || r.err != "" {
+			t.Errorf("%s: status %d, %s%s", format, r.status, r.out, r.err)
+		}
+		if asJSON := format != "github" && format != "table"; asJSON != json.Valid([]byte(r.out)) {
+			t.Errorf("%s: JSON is %t", format, !asJSON)
 		}
 	}
 	r := provision(t, "inventory", "validate", "--inventory", dir, "-o", "markdown")

@@ -43,9 +43,8 @@ func TestValidateExitStatus(t *testing.T) {
 		"warning, strict":          {warned, []string{"--strict"}, exitUsage, "c/n1.yaml:1:7: error: n1 has a vlan but no ip"},
 		"error":                    {"serail: A1\n", nil, exitUsage, "c/n1.yaml:1:1: error: unknown key serail; did you mean serial?"},
 		"error as JSON":            {"serail: A1\n", []string{"-o", "json"}, exitUsage, `"rule": "unknown-key"`},
-		"warning as SARIF, strict": {warned, []string{"--format", "sarif", "--strict"}, exitUsage, `"level": "error"`},
-		"error as annotation":      {"serail: A1\n", []string{"--format", "github"}, exitUsage, "::error file="},
-		"the format wins over -o":  {"serail: A1\n", []string{"--format", "text", "-o", "json"}, exitUsage, "c/n1.yaml:1:1: error"},
+		"warning as SARIF, strict": {warned, []string{"-o", "sarif", "--strict"}, exitUsage, `"level": "error"`},
+		"error as annotation":      {"serail: A1\n", []string{"-o", "github"}, exitUsage, "::error file="},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -56,7 +55,7 @@ func TestValidateExitStatus(t *testing.T) {
 			}
 		})
 	}
-	if r := provision(t, "inventory", "validate", "--format", "xml"); r.status != exitUsage || !strings.Contains(r.err, "table, json, yaml, sarif, github or gitlab") {
+	if r := provision(t, "inventory", "validate", "-o", "xml"); r.status != exitUsage || !strings.Contains(r.err, "table, json, yaml, sarif, github or gitlab") {
 		t.Errorf("unknown format: %d %s", r.status, r.err)
 	}
 }
@@ -68,7 +67,7 @@ func TestReportsNameFilesFromTheWorkingDirectory(t *testing.T) {
 	t.Chdir(dir)
 	for format, want := range map[string]string{"sarif": `"uri": "my%20nodes/c/n1.yaml"`, "github": "file=my nodes/c/n1.yaml,line=1,col=1"} {
 		for _, root := range []string{"my nodes", "./my nodes/", filepath.Join(dir, "my nodes")} {
-			if r := provision(t, "inventory", "validate", "--format", format, "--inventory", root); !strings.Contains(r.out, want) {
+			if r := provision(t, "inventory", "validate", "-o", format, "--inventory", root); !strings.Contains(r.out, want) {
 				t.Errorf("%s of %s lacks %s:\n%s", format, root, want, r.out)
 			}
 		}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -13,13 +12,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
 
-type validateFlags struct {
-	format string
-	strict bool
-}
-
 func inventoryValidateCommand(a *app) *cobra.Command {
-	var f validateFlags
+	var strict bool
 	c := &cobra.Command{
 		Use:   "validate",
 		Short: "Validate all inventory files; exits 2 on errors, 0 with warnings only",
@@ -36,11 +30,9 @@ Exit status: 0 no errors, possibly warnings; 2 errors, or warnings with --strict
 		Example: `  provision inventory validate
   provision inventory validate --strict -o github`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.inventoryValidate(cmd.Context(), f) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.inventoryValidate(cmd.Context(), strict) },
 	}
-	c.Flags().StringVar(&f.format, "format", "", "alias for -o")
-	c.Flags().Lookup("format").Hidden = true
-	c.Flags().BoolVar(&f.strict, "strict", false, "treat warnings as errors")
+	c.Flags().BoolVar(&strict, "strict", false, "treat warnings as errors")
 	c.Flags().BoolVar(&a.flags.noExec, "no-exec", false, "do not run exec: commands or sops, for untrusted files; warn about what is skipped")
 	return c
 }
@@ -73,11 +65,7 @@ func printValidation(a *app, tree *inventory.Tree, findings inventory.Findings, 
 	}{len(tree.Nodes), append(inventory.Findings{}, findings...)})
 }
 
-func (a *app) inventoryValidate(ctx context.Context, f validateFlags) error {
-	a.flags.output = cmp.Or(f.format, a.flags.output)
-	if err := a.checkOutput(); err != nil {
-		return err
-	}
+func (a *app) inventoryValidate(ctx context.Context, strict bool) error {
 	write := findingsWriters[a.flags.output]
 	c, err := a.loadConfig()
 	if err != nil {
@@ -99,7 +87,7 @@ func (a *app) inventoryValidate(ctx context.Context, f validateFlags) error {
 	if err != nil {
 		return err
 	}
-	if findings = findings.With(stepFindings); f.strict {
+	if findings = findings.With(stepFindings); strict {
 		findings = findings.Strict()
 	}
 	if err := write(a, tree, findings, inventory.Report{Tool: "provision", Version: buildVersion(), Root: rootForReports(c.Inventory)}); err != nil {

@@ -21,9 +21,6 @@ func isTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
 // checkOutput returns an error for a value of -o that the command does not have. A command without a
 // result accepts the shared ones, so that a script can give them to every command.
 func (a *app) checkOutput() error {
-	if a.flags.output == "text" && slices.Contains(a.rule.formats, "sarif") { // the name that --format has for it
-		a.flags.output = "table"
-	}
 	formats := a.rule.formats
 	if formats == nil {
 		formats = sharedFormats

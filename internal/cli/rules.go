@@ -207,16 +207,6 @@ func (a *app) applyRules(root *cobra.Command) {
 	root.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { f.Hidden = true }) // the help of install shows them
 }
 
-// acceptAs makes a command accept an older name for one of its flags.
-func acceptAs(c *cobra.Command, older, name string) {
-	c.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, given string) pflag.NormalizedName {
-		if given == older {
-			given = name
-		}
-		return pflag.NormalizedName(given)
-	})
-}
-
 // addYes adds the flag that answers a command's question.
 func (a *app) addYes(c *cobra.Command, usage string) {
 	c.Flags().BoolVarP(&a.flags.yes, "yes", "y", false, usage)

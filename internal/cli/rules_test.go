@@ -76,10 +76,8 @@ func TestTheHelpShowsOnlyTheSharedFlagsThatWork(t *testing.T) {
 			t.Errorf("the flags of %s (-want +got):\n%s", path, diff)
 		}
 	}
-	for path, older := range map[string]string{"upgrade": "kubernetes-version", "init": "name", "inventory validate": "format", "": "yes"} {
-		if slices.Contains(listed(path), older) {
-			t.Errorf("the help of %q lists a second spelling, --%s", path, older)
-		}
+	if slices.Contains(listed(""), "yes") {
+		t.Error("the help of provision lists --yes, which belongs to install")
 	}
 }
 
@@ -126,9 +124,6 @@ func TestEveryCommandTakesItsClusterAndNodesAsFlagOrArgument(t *testing.T) {
 			ways, wantCluster, wantNodes = [][]string{{"db-01"}, {"--node", "db-01"}, {"-n", "db-01"}}, "", "db-01"
 			check()
 		}
-	}
-	if cluster, _ := selectionOf(t, dir, "init", "--name", "first"); cluster != "first" {
-		t.Errorf("init --name gives the cluster %q", cluster)
 	}
 }
 

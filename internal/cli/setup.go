@@ -111,7 +111,6 @@ Exit status: 0 written; 2 an answer is missing or invalid; 3 provision.yaml or t
 	}
 	addQuestionFlags(c.Flags(), questions)
 	addSopsFlag(c.Flags())
-	acceptAs(c, "name", "cluster")
 	c.Flags().BoolVar(&noDoctor, "no-doctor", false, "skip the host and network checks")
 	c.Flags().BoolVar(&schemas, "schemas", false, "only write the two editor schemas, replacing existing ones, such as after upgrading provision")
 	c.MarkFlagsMutuallyExclusive("schemas", "sops")

@@ -105,7 +105,6 @@ func (f *upgradeFlags) register(c *cobra.Command) {
 	p.StringVar(&f.API, "api", "", "API to upgrade with: lifecycle or legacy (default the right one for each node)")
 	p.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig to use (default: fetched from a control plane node)")
 	p.StringVar(&f.KubernetesVersion, "running-kubernetes", "", "Kubernetes version that the cluster runs, if the Kubernetes API cannot be queried")
-	acceptAs(c, "kubernetes-version", "running-kubernetes")
 	p.BoolVar(&f.AcceptDegradedStorage, "accept-degraded-storage", false, degradedStorageUsage)
 	p.BoolVar(&f.OutsideWindow, "outside-window", false, "start even if no maintenance window is open")
 	p.BoolVar(&f.Continue, "continue", false, "continue the unfinished upgrade")

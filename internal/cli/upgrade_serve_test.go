@@ -16,7 +16,7 @@ func TestTheFlagsOfAnUpgradeReachTheDaemon(t *testing.T) {
 	var f upgradeFlags
 	c := &cobra.Command{Use: "upgrade"}
 	f.register(c)
-	err := c.ParseFlags(strings.Fields("--to v1.14.0 --method pxe --api legacy --max-unavailable 25% --canary node-04 --order rack --kubernetes-version v1.36.0" +
+	err := c.ParseFlags(strings.Fields("--to v1.14.0 --method pxe --api legacy --max-unavailable 25% --canary node-04 --order rack --running-kubernetes v1.36.0" +
 		" --stops --no-drain --no-health --single-node --bmc-rescue --powercycle --evict-bare-pods --keep-emptydir --outside-window --continue" +
 		" --gate-timeout 1m --pull-timeout 2m --drain-timeout 3m --install-timeout 4m --reboot-timeout 5m --verify-timeout 90s"))
 	if err != nil {
