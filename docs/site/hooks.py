@@ -9,19 +9,11 @@ LINK = re.compile(r"(\]\()([\w.][\w./-]*)((?:#[^)\s]*)?\))")
 
 
 def on_files(files, config):
-    """Leave the tools that build this site out of it, and the pages that have moved."""
+    """Leave the tools that build this site out of it."""
     for file in list(files):
-        if file.src_path.startswith("site/") or has_moved(file):
+        if file.src_path.startswith("site/"):
             files.remove(file)
     return files
-
-
-def has_moved(file):
-    """Report whether a page only stays because released binaries link to it in the repository."""
-    if not file.is_documentation_page():
-        return False
-    with open(file.abs_src_path, encoding="utf-8") as page:
-        return page.readline() == "# This page has moved\n"
 
 
 def on_page_markdown(markdown, page, config, files):

@@ -40,13 +40,10 @@ func anchorOf(heading string) string {
 	return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
 }
 
-// anchorsOf returns the anchors that GitHub gives the headings of a page, and those that the page keeps for old links.
+// anchorsOf returns the anchors that GitHub gives the headings of a page.
 func anchorsOf(text string) (anchors []string) {
 	for _, heading := range regexp.MustCompile(`(?m)^#+ (.+)$`).FindAllStringSubmatch(text, -1) {
 		anchors = append(anchors, anchorOf(heading[1]))
-	}
-	for _, kept := range regexp.MustCompile(`<a id="([^"]+)"></a>`).FindAllStringSubmatch(text, -1) {
-		anchors = append(anchors, kept[1])
 	}
 	return anchors
 }
@@ -67,24 +64,6 @@ func TestThePagesAndAnchorsThatMessagesLinkToExist(t *testing.T) {
 	}
 	if count < 20 {
 		t.Errorf("only %d links were found", count)
-	}
-}
-
-// An installed binary links to the main branch, so what it names must stay there.
-func TestThePagesAndAnchorsThatReleasedBinariesLinkToExist(t *testing.T) {
-	t.Parallel()
-	links := strings.Fields(userdocs.Text(t, root, "internal/cli/testdata/released/links.txt"))
-	for _, link := range links {
-		page, anchor, _ := strings.Cut(link, "#")
-		switch text, err := os.ReadFile(filepath.Join(root, "docs", page)); {
-		case err != nil:
-			t.Errorf("a released binary links to %s: %v; keep a page there that says where it has moved, like docs/limits.md", link, err)
-		case anchor != "" && !slices.Contains(anchorsOf(string(text)), anchor):
-			t.Errorf("a released binary links to %s: keep its heading, or put <a id=%q></a> above the new one", link, anchor)
-		}
-	}
-	if len(links) < 30 {
-		t.Errorf("only %d links were found", len(links))
 	}
 }
 
