@@ -1,5 +1,5 @@
 // Command vuln prints the known vulnerabilities that a Go module calls. It runs govulncheck, and fails if a
-// vulnerability is called that accepted.txt does not accept.
+// vulnerability is called.
 //
 // It asks the public database, because that is the newest. If the database does not answer, it reads the copy that this
 // module requires and the Go proxy serves.
@@ -20,7 +20,6 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/vuln/scan"
 )
@@ -39,23 +38,14 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("vuln", flag.ContinueOnError)
 	dir := flags.String("dir", ".", "folder of the module to look at")
 	release := flags.Bool("release", false, "also fail on vulnerabilities of the standard library, which depend on the Go that builds the release")
-	accepted := flags.String("accepted", "accepted.txt", "file with the findings that are accepted for a time")
 	if err := flags.Parse(args); err != nil {
 		return err
-	}
-	text, err := os.ReadFile(*accepted)
-	if err != nil {
-		return fmt.Errorf("read the accepted findings: %w", err)
-	}
-	list, err := parseAccepted(string(text))
-	if err != nil {
-		return fmt.Errorf("read %s: %w", *accepted, err)
 	}
 	database, err := database(ctx)
 	if err != nil {
 		return err
 	}
-	return check(ctx, out, target{*dir, database, flags.Args()}, judgement{list, *release, time.Now()})
+	return check(ctx, out, target{*dir, database, flags.Args()}, judgement{release: *release})
 }
 
 // target is what govulncheck scans, and with which database.

@@ -41,36 +41,17 @@ func TestACalledVulnerabilityFails(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	now := time.Date(2026, 5, 1, 0, 0, 0, 0, time.UTC)
-	for name, tt := range map[string]struct {
-		accepted string
-		fails    string // part of the error; "" for none
-	}{
-		"nobody judged it":     {"", "use a version without it"},
-		"another was accepted": {"GO-2026-90002 2026-06-01 not called", "use a version without it"},
-		"accepted for now":     {"# a comment\n\nGO-2026-90001 2026-06-01 the path is a constant", ""},
-		"accepted until lately": {
-			"GO-2026-90001 2026-04-01 the path is a constant", "accepted until 2026-04-01 (the path is a constant)",
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			list, err := parseAccepted(tt.accepted)
-			if err != nil {
-				t.Fatal(err)
-			}
-			var out bytes.Buffer
-			err = report(&out, found, judgement{list, true, now})
-			if tt.fails == "" && err != nil {
-				t.Errorf("it fails: %v", err)
-			}
-			if tt.fails != "" && (err == nil || !strings.Contains(err.Error(), tt.fails) || !strings.Contains(err.Error(), "path.Clean is reached from example.com/fixture.main")) {
-				t.Errorf("the error is %v, want one with %q and the way there", err, tt.fails)
-			}
-			if !strings.Contains(out.String(), "2 known in the required modules, 1 of them in code that is not called, 1 called") {
-				t.Errorf("the summary is %q", out.String())
-			}
-		})
+
+	var out bytes.Buffer
+	err = report(&out, found, judgement{release: true})
+
+	for _, want := range []string{"use a version without it", "path.Clean is reached from example.com/fixture.main"} {
+		if !strings.Contains(errorText(err), want) {
+			t.Errorf("the error is %v, want one with %q", err, want)
+		}
+	}
+	if !strings.Contains(out.String(), "2 known in the required modules, 1 of them in code that is not called, 1 called") {
+		t.Errorf("the summary is %q", out.String())
 	}
 }
 
@@ -106,19 +87,6 @@ func errorText(err error) string {
 		return ""
 	}
 	return err.Error()
-}
-
-func TestAnAcceptanceHasADateAndAReason(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]string{
-		"GO-2026-1":                     "line 1",
-		"\nGO-2026-1 2026-01-01":        "line 2",
-		"GO-2026-1 soon it is harmless": "line 1",
-	} {
-		if _, err := parseAccepted(text); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: the error is %v, want one that names %s", text, err, want)
-		}
-	}
 }
 
 func TestAHostThatDoesNotAnswerIsNotWaitedFor(t *testing.T) {
