@@ -274,7 +274,7 @@ func runKey(run store.Run) string { return run.Cluster + "/" + run.Site }
 // place.
 func (f *follower) tell(ctx context.Context, batch []item, told func(*place)) error {
 	if f.to.Format == FormatSlack {
-		addKinds(f.sender.history, batch)
+		addKinds(f.sender.opts.Store, batch)
 	}
 	if err := f.deliver(ctx, batch); err != nil {
 		return err

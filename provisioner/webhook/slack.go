@@ -10,7 +10,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/provisioner/store"
 )
 
 // A chat message has at most maxLines changes, with at most maxText characters each. The chat would
@@ -23,19 +22,9 @@ const (
 // slackEscapes escapes characters that are markup in a chat.
 var slackEscapes = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "\n", " ", "\r", " ", "\t", " ")
 
-// historyKeeper is a Store that knows the kind of each job.
-type historyKeeper interface {
-	History(cluster string) ([]store.Past, error)
-}
-
-var _ historyKeeper = (*store.Store)(nil)
-
 // addKinds looks up the kind of job behind each event, so that a reboot is not reported as an upgrade.
-func addKinds(keeper historyKeeper, items []item) {
-	if keeper == nil {
-		return
-	}
-	history, _ := keeper.History("") // a label is no reason to delay a message
+func addKinds(state Store, items []item) {
+	history, _ := state.History("") // a label is no reason to delay a message
 	for _, p := range history {
 		for at, i := range items {
 			if i.event != nil && i.event.Run == p.ID {

@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -26,6 +25,7 @@ type Store interface {
 	Writable() error
 	LastEvent() (uint64, error)
 	Runs() ([]store.Run, error)
+	History(cluster string) ([]store.Past, error)
 	Status(cluster string) ([]store.Node, error)
 	Marks() (map[string]string, error)
 	SetMarks(marks map[string]string) error
@@ -74,7 +74,6 @@ const (
 // Sender sends messages to receivers.
 type Sender struct {
 	opts      Options
-	history   historyKeeper // nil for a Store without one
 	followers []*follower
 }
 
@@ -99,7 +98,7 @@ func New(o Options) (*Sender, error) {
 			*d.value = d.fallback
 		}
 	}
-	s := &Sender{opts: o, history: adapt.Or[historyKeeper](o.Store, nil)}
+	s := &Sender{opts: o}
 	names := map[string]bool{}
 	for i, r := range o.Receivers {
 		to, err := r.target()
