@@ -55,6 +55,8 @@ func (u defragOf) Plan(context.Context) (upgrade.Plan, error) {
 	return plan, err
 }
 
+func (u defragOf) Compare(ctx context.Context) (upgrade.Plan, error) { return u.Plan(ctx) }
+
 // fragmentedSite starts a daemon that may only defragment, on a cluster whose Talos is out of date too.
 func fragmentedSite(t *testing.T, enabled bool, unused int64, opens time.Time) (*site, *defragmenting) {
 	t.Helper()
@@ -64,7 +66,7 @@ func fragmentedSite(t *testing.T, enabled bool, unused int64, opens time.Time) (
 		h.set(func() { h.unused = 0 })
 		return nil
 	})
-	h.opens, d.host, d.settings.value.AutoUpgrade, d.settings.value.AutoDefrag = opens, adaptHost(h), false, enabled
+	h.opens, d.host, d.settings.value.AutoUpgrade, d.settings.value.AutoDefrag = opens, h, false, enabled
 	return &site{t, d, h.upgrading, start(t, d, versions("g1", fixed))}, h
 }
 

@@ -16,17 +16,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// backupHost is a Host that can back up etcd.
-type backupHost interface {
-	BackupConfig() cluster.BackupConfig
-	Backups(ctx context.Context, name string, g source.Generation) (*cluster.Backups, error)
-}
-
-// fileVerifier is a Host that can verify a snapshot without a backup storage.
-type fileVerifier interface {
-	VerifySnapshotFile(ctx context.Context, name string, g source.Generation, r web.VerifyRequest) (web.VerifiedSnapshot, error)
-}
-
 // backupKeeper takes the etcd snapshots, on request and on a schedule.
 type backupKeeper struct {
 	*environment
@@ -70,9 +59,9 @@ func (d *Daemon) Snapshots(ctx context.Context, name string) ([]web.Snapshot, er
 
 // VerifySnapshot implements web.BackupKeeper.
 func (d *Daemon) VerifySnapshot(ctx context.Context, name string, r web.VerifyRequest) (web.VerifiedSnapshot, error) {
-	if d.host.files != nil && filepath.IsAbs(r.Name) {
+	if filepath.IsAbs(r.Name) {
 		return withCluster(ctx, d.backups, name, func(ctx context.Context, g source.Generation) (web.VerifiedSnapshot, error) {
-			return d.host.files.VerifySnapshotFile(ctx, name, g, r)
+			return d.host.VerifySnapshotFile(ctx, name, g, r)
 		})
 	}
 	return withBackups(ctx, d.backups, name, func(b *cluster.Backups, ctx context.Context) (web.VerifiedSnapshot, error) { return b.Verify(ctx, r) })

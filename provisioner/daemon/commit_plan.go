@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -13,23 +12,11 @@ import (
 // commitPlanTimeout limits the plan of a commit, including its wait for the plans of others.
 const commitPlanTimeout = 5 * time.Minute
 
-// inspector is a Source that can fetch other commits, one at a time.
-type inspector interface {
-	Inspect(ctx context.Context, hash string, inspect func(source.Proposal) error) error
-}
-
-// commitPlanner is a Host that can compare the nodes of a generation with an untrusted commit.
-type commitPlanner interface {
-	PlanCommit(ctx context.Context, cluster string, inUse source.Generation, p source.Proposal) (web.CommitPlan, error)
-}
-
-var _ inspector = (*source.Source)(nil)
-
 // PlanCommit says what the head of a branch of the daemon's remote would change in a cluster. It stores nothing.
 func (d *Daemon) PlanCommit(ctx context.Context, cluster, commit string) (plan web.CommitPlan, err error) {
 	settings := d.settings.get()
-	src := adapt.Or[inspector](d.inventory.currentSource(), nil)
-	if !settings.PlanCommits || d.host.commits == nil {
+	src := d.inventory.currentSource()
+	if !settings.PlanCommits {
 		return plan, web.Invalid(errors.New("this daemon does not plan unmerged commits"), "set serve.git.planCommits in its settings, and restart it")
 	}
 	if _, err := d.leadership.leader(); err != nil {
@@ -44,7 +31,7 @@ func (d *Daemon) PlanCommit(ctx context.Context, cluster, commit string) (plan w
 		g := d.inventory.newestGeneration()
 		defer g.Pin()()
 		d.opts.Log.InfoContext(ctx, "planning an unmerged commit", "cluster", cluster, "commit", p.Hash)
-		plan, err = d.host.commits.PlanCommit(ctx, cluster, g, p)
+		plan, err = d.host.PlanCommit(ctx, cluster, g, p)
 		return err
 	})
 	if refusal, refused := errors.AsType[*source.Refusal](err); refused && refusal.Reason == source.Unreachable {

@@ -17,23 +17,13 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// comparer is an Upgrade that can show what differs at less cost than a plan.
-type comparer interface {
-	Compare(ctx context.Context) (upgrade.Plan, error)
-}
-
-// unmanagedFinder is a comparer that can also compare in the other direction, with the machines that it has just observed.
-type unmanagedFinder interface {
-	Unmanaged(ctx context.Context) ([]web.UnmanagedMember, error)
-}
-
 // difference returns the plan that shows whether a request has work to do.
 func (rc *reconciler) difference(ctx context.Context, g source.Generation, r web.UpgradeRequest) (upgrade.Plan, error) {
-	return rc.differenceThen(ctx, g, r, func(context.Context, unmanagedFinder) {})
+	return rc.differenceThen(ctx, g, r, func(context.Context, Upgrade) {})
 }
 
 // differenceThen is difference, and calls then if the plan has running nodes.
-func (rc *reconciler) differenceThen(ctx context.Context, g source.Generation, r web.UpgradeRequest, then func(context.Context, unmanagedFinder)) (upgrade.Plan, error) {
+func (rc *reconciler) differenceThen(ctx context.Context, g source.Generation, r web.UpgradeRequest, then func(context.Context, Upgrade)) (upgrade.Plan, error) {
 	l, err := rc.leadership.leader()
 	if err != nil {
 		return upgrade.Plan{}, err
@@ -81,10 +71,10 @@ func (rc *reconciler) differences(ctx context.Context, g source.Generation, name
 	requests := cluster.Requests(g.Tree, name)
 	candidates := make([]candidate, 0, len(requests))
 	var once sync.Once // all requests observe the whole cluster
-	findUnmanaged := func(ctx context.Context, finder unmanagedFinder) {
+	findUnmanaged := func(ctx context.Context, u Upgrade) {
 		once.Do(func() {
 			var err error
-			if c.Unmanaged, err = finder.Unmanaged(ctx); err != nil {
+			if c.Unmanaged, err = u.Unmanaged(ctx); err != nil {
 				c.Unknown = append(c.Unknown, "cannot compare the cluster's members with the inventory: "+err.Error())
 			}
 		})

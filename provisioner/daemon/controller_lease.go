@@ -12,15 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/internal/cluster/controllers"
-	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
-
-// leaseHost is a Host that reaches the controller Leases of its clusters.
-type leaseHost interface {
-	ControllerLeases(ctx context.Context, cluster string, g source.Generation) (controllers.API, error)
-}
 
 // parallelRenewals keeps clusters that are down from delaying the others.
 const parallelRenewals = 16
@@ -39,7 +33,7 @@ type leaseKeeper struct {
 // renewControllerLeases records in each cluster with a node of the site that this state manages it, until the leadership ends.
 // The Leases are never released, so that they also protect the clusters during a restart.
 func (lk *leaseKeeper) renewControllerLeases(l *leading) error {
-	if lk.host.leases == nil || lk.own {
+	if lk.own {
 		return nil
 	}
 	renewers := map[string]*leaseRenewer{}
@@ -48,7 +42,7 @@ func (lk *leaseKeeper) renewControllerLeases(l *leading) error {
 		next := map[string]*leaseRenewer{}
 		for _, n := range g.Tree.Nodes {
 			if !lk.ofAnotherSite(n) && next[n.Cluster] == nil {
-				next[n.Cluster] = cmp.Or(renewers[n.Cluster], &leaseRenewer{inventory: lk.inventory, log: lk.opts.Log, host: lk.host.leases, cluster: n.Cluster})
+				next[n.Cluster] = cmp.Or(renewers[n.Cluster], &leaseRenewer{inventory: lk.inventory, log: lk.opts.Log, host: lk.host, cluster: n.Cluster})
 			}
 		}
 		renewers = next
@@ -79,7 +73,7 @@ func (lk *leaseKeeper) controllerLease() (kubernetes.ControllerLease, error) {
 type leaseRenewer struct {
 	inventory *inventorySync
 	log       *slog.Logger
-	host      leaseHost
+	host      Host
 	cluster   string
 
 	// api is kept between renewals, so that they ask no node. In another generation, the name may mean another cluster.

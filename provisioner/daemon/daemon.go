@@ -68,6 +68,8 @@ func (s Settings) starts(r web.Rollout) bool {
 type liveSettings struct {
 	mu    sync.Mutex
 	value Settings
+	// changed is closed by the next call of set. It is nil while nobody waits for that.
+	changed chan struct{}
 }
 
 func (s *liveSettings) get() Settings {
@@ -80,6 +82,23 @@ func (s *liveSettings) set(value Settings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.value = value
+
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
+}
+
+// watch returns the settings, and a channel that is closed when they are replaced.
+func (s *liveSettings) watch() (Settings, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.changed == nil {
+		s.changed = make(chan struct{})
+	}
+
+	return s.value, s.changed
 }
 
 // Options describe a Daemon. Store and Host are required.
@@ -151,7 +170,7 @@ func New(o Options) (*Daemon, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	return assembleDaemon(&environment{opts: o, host: adaptHost(o.Host)}), nil
+	return assembleDaemon(&environment{opts: o, host: o.Host}), nil
 }
 
 // Run works until ctx ends. It leaves runs so that they can be continued. OnGeneration and OnRefusal of

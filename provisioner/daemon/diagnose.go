@@ -33,7 +33,7 @@ func (d *Daemon) Diagnose(ctx context.Context, cluster string) (web.Condition, e
 // probeNow returns when the newest sweep has begun after the call.
 func (pr *prober) probeNow(ctx context.Context, leadership *siteLeadership, cluster string) error {
 	l, _ := leadership.current()
-	if l == nil || pr.host.probes == nil || pr.inventory.newestGeneration().Tree == nil {
+	if l == nil || pr.inventory.newestGeneration().Tree == nil {
 		return nil
 	}
 
@@ -67,7 +67,7 @@ func (pr *prober) sweepCluster(ctx context.Context, l *leading, cluster string) 
 		l.swept.Store(&sweep{health: health, clusters: clusters, at: time.Now()})
 		l.sweptOnce.Store(true)
 	}
-	p.Follow(nodesIn(g, cluster), func() probe.Sources { return pr.host.probes.ProbeSources(g) })
+	p.Follow(nodesIn(g, cluster), func() probe.Sources { return pr.host.ProbeSources(g) })
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer p.Wait()

@@ -13,7 +13,7 @@ import (
 // environment is what all parts of a daemon share. It does not change once the daemon runs.
 type environment struct {
 	opts Options
-	host wholeHost
+	host Host
 	own  bool // the daemon belongs to a single command: see Own
 }
 

@@ -11,11 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -33,6 +35,7 @@ func logLevel() slog.Level {
 
 // fakeHost is a site in which no BMC can be reached.
 type fakeHost struct {
+	Host         // is nil, because no test probes a node, plans a commit, or works on snapshots or data disks
 	talos.Prober // is never used, because no BMC can be reached
 	state        *store.Store
 	site         string
@@ -78,6 +81,20 @@ func (h *fakeHost) Prepare(ctx context.Context, _ install.Plan) error {
 	return h.prepare(ctx, nth)
 }
 
+func (*fakeHost) BackupConfig() cluster.BackupConfig { return cluster.BackupConfig{} }
+
+func (*fakeHost) Fingerprint(source.Generation, inventory.Node) (string, error) {
+	return "", errors.ErrUnsupported
+}
+
+func (*fakeHost) AskedValues(source.Generation, inventory.Node, []string) ([]string, error) {
+	return nil, errors.ErrUnsupported
+}
+
+func (*fakeHost) ControllerLeases(context.Context, string, source.Generation) (controllers.API, error) {
+	return nil, errors.ErrUnsupported
+}
+
 // fakeServices do nothing.
 type fakeServices struct{}
 
@@ -100,6 +117,10 @@ func (s fakeSource) Run(ctx context.Context) error {
 func (s fakeSource) Status() source.Status { return source.Status{Good: s.first} }
 func (s fakeSource) Reload()               {}
 func (s fakeSource) Name() string          { return "a test" }
+
+func (fakeSource) Inspect(context.Context, string, func(source.Proposal) error) error {
+	return source.ErrNoProposal
+}
 
 // generation returns an inventory with these nodes in the cluster demo.
 func generation(id string, nodes ...inventory.Node) source.Generation {

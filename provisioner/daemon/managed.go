@@ -34,7 +34,7 @@ func (lk *leaseKeeper) lookUpControllers(cluster string) *leaseLookup {
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
 	l, _ := lk.leadership.current()
-	if lk.host.leases == nil || lk.lookups == nil || l == nil || lk.lookups[cluster] != nil {
+	if lk.lookups == nil || l == nil || lk.lookups[cluster] != nil {
 		return lk.lookups[cluster]
 	}
 	lookup := &leaseLookup{done: make(chan struct{})}
@@ -51,7 +51,7 @@ func (lk *leaseKeeper) lookUpControllers(cluster string) *leaseLookup {
 	go func() {
 		defer l.jobs.Done()
 		defer close(lookup.done)
-		api, err := lk.host.leases.ControllerLeases(ctx, cluster, g)
+		api, err := lk.host.ControllerLeases(ctx, cluster, g)
 		if err == nil {
 			ctx, cancel := context.WithTimeout(ctx, controllers.Timeout)
 			defer cancel()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/install"
@@ -192,7 +191,7 @@ func (oj *openJobs) isFulfilled(ctx context.Context, l *leading, name string, en
 		return false, err
 	}
 
-	plan, err := adapt.Or[comparer](u, planComparer{u}).Compare(ctx)
+	plan, err := u.Compare(ctx)
 	if err != nil {
 		return false, err
 	}

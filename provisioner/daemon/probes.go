@@ -24,11 +24,6 @@ import (
 // DefaultProbeInterval is the usual Settings.ProbeInterval.
 const DefaultProbeInterval = 30 * time.Second
 
-// probeHost is a Host whose machines can be probed.
-type probeHost interface {
-	ProbeSources(g source.Generation) probe.Sources
-}
-
 // sweep is the result of probing all nodes once. It belongs to one leadership.
 type sweep struct {
 	health   map[string]web.NodeHealth // by the node's ID
@@ -54,7 +49,7 @@ type prober struct {
 
 // probeNodes sweeps at each interval, and sooner after a job or a change of the inventory, until the leadership ends.
 func (pr *prober) probeNodes(l *leading) error {
-	if pr.host.probes == nil || pr.own {
+	if pr.own {
 		return nil
 	}
 	select {
@@ -80,8 +75,8 @@ func (pr *prober) probeNodes(l *leading) error {
 	)
 	defer func() { unpin() }()
 	for pause := time.Duration(0); clock.Sleep(l.ctx, pause) == nil; {
+		interval := pr.awaitInterval(l.ctx)
 		g, now := pr.probeTrigger()
-		interval := pr.settings.get().ProbeInterval
 		pause = min(probePoll, cmp.Or(interval, probePoll))
 		if interval <= 0 || now == seen && time.Since(last) < interval {
 			continue
@@ -96,7 +91,7 @@ func (pr *prober) probeNodes(l *leading) error {
 				_, err := pr.registry(g).NoteEtcd(name)
 				return err
 			}
-			p.Follow(g.Tree.Nodes, func() probe.Sources { return pr.host.probes.ProbeSources(g) })
+			p.Follow(g.Tree.Nodes, func() probe.Sources { return pr.host.ProbeSources(g) })
 		}
 		sweepNodes := p.Sweep
 		if now.requests != seen.requests {
@@ -110,6 +105,22 @@ func (pr *prober) probeNodes(l *leading) error {
 		complained = problem
 	}
 	return nil
+}
+
+// awaitInterval returns the interval of the probes as soon as they are enabled, or 0 if ctx ends first.
+func (pr *prober) awaitInterval(ctx context.Context) time.Duration {
+	for {
+		settings, changed := pr.settings.watch()
+		if settings.ProbeInterval > 0 {
+			return settings.ProbeInterval
+		}
+
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return 0
+		}
+	}
 }
 
 // probePoll is the time between two looks whether a sweep is due.

@@ -28,13 +28,10 @@ type rebootCount struct {
 	charged *sync.Map
 }
 
-// approvalKeeper is an Upgrade that can continue without approving what its plan adds.
-type approvalKeeper interface{ KeepApproval() }
-
 var errRebootBudget = errors.New("budgets.rebootsPerDay")
 
 // budgetReboots returns an error if an automatic plan would take a machine beyond its budget of reboots (I7).
-func (ro *rolloutRunner) budgetReboots(u approvalKeeper, plan upgrade.Plan) (rebootCount, error) {
+func (ro *rolloutRunner) budgetReboots(u Upgrade, plan upgrade.Plan) (rebootCount, error) {
 	g := ro.inventory.newestGeneration()
 	members, err := identifyMembers(ro.opts.Store, g, plan.Cluster)
 	if err != nil {

@@ -42,8 +42,8 @@ func (mj *manualJobs) newRemoval(ctx context.Context, r web.RemovalRequest, by s
 	if err := mj.open.refuseOtherRemoval(r); err != nil {
 		return nil, err
 	}
-	if f, able := removal.(*cluster.Removal); able && !mj.own {
-		f.Follow(mj.inventory.newestGeneration)
+	if !mj.own {
+		removal.Follow(mj.inventory.newestGeneration)
 	}
 	past := store.Past{ID: removal.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareRemoval), Target: r.Node, By: by, Nodes: 1}
 	return &removalOp{manual: mj, removal: removal, request: r, target: target, past: past}, nil
@@ -117,16 +117,16 @@ func (d *Daemon) Removals(context.Context) ([]web.RemovalInfo, error) {
 	return removalJobs.list(d.manual), nil
 }
 
-// hookEnder is an Upgrade that can run the steps "after" that an interrupted removal owes.
-type hookEnder interface {
-	EndRemovalHooks(ctx context.Context) error
-}
-
 // endRemovalHooks is needed because the daemon does not continue a removal.
 func (ro *rolloutRunner) endRemovalHooks(l *leading, name string) error {
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
-	u, _ := ro.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: name}, ro.inventory.pinned(ctx)) // the comparison reports an error
+
+	u, err := ro.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: name}, ro.inventory.pinned(ctx))
+	if err != nil {
+		return nil //nolint:nilerr // the comparison reports it
+	}
+
 	return u.EndRemovalHooks(ctx)
 }
 

@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -103,6 +104,23 @@ func (u *upgradeOf) Plan(context.Context) (upgrade.Plan, error) {
 
 func (u *upgradeOf) RunID() string { return "U1" }
 
+// Compare is Plan. A fake that replaces Plan must replace Compare too.
+func (u *upgradeOf) Compare(ctx context.Context) (upgrade.Plan, error) { return u.Plan(ctx) }
+
+func (*upgradeOf) Follow(func() source.Generation, bool)                    {}
+func (*upgradeOf) KeepApproval()                                            {}
+func (*upgradeOf) EndRemovalHooks(context.Context) error                    { return nil }
+func (*upgradeOf) Unmanaged(context.Context) ([]web.UnmanagedMember, error) { return nil, nil }
+
+// Withdraw and Uncordon fail, because the runs of this fake do not follow the inventory, and are never withdrawn.
+func (*upgradeOf) Withdraw(context.Context, string) (upgrade.Result, error) {
+	return upgrade.Result{}, errors.ErrUnsupported
+}
+
+func (*upgradeOf) Uncordon(context.Context, bool) (upgrade.Result, error) {
+	return upgrade.Result{}, errors.ErrUnsupported
+}
+
 func (u *upgradeOf) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, error) {
 	u.h.mu.Lock()
 	u.h.requests = append(u.h.requests, u.r)
@@ -154,7 +172,7 @@ func newUpgrading(t *testing.T, state *store.Store, run func(context.Context) er
 	t.Helper()
 	h := &upgrading{fakeHost: &fakeHost{state: state}, run: run, talos: map[string]string{}}
 	d := newDaemon(t, h.fakeHost)
-	d.host = adaptHost(h)
+	d.host = h
 	d.settings.value.AutoUpgrade = true
 	return h, d
 }

@@ -57,7 +57,7 @@ func TestACommitDuringAComparisonDoesNotChangeTheOrderOfUpgrades(t *testing.T) {
 	t.Parallel()
 	h, d := newUpgrading(t, openState(t), done)
 	h.kubernetes = "v1.35.0"
-	d.host = adaptHost(committing{h, sync.OnceFunc(func() { d.Apply(withKubernetes(versions("g2", "v1.14.1"), "v1.36.3")) })})
+	d.host = committing{h, sync.OnceFunc(func() { d.Apply(withKubernetes(versions("g2", "v1.14.1"), "v1.36.3")) })}
 	start(t, d, withKubernetes(versions("g1", "v1.13.9"), "v1.35.0"))
 	until(t, "both upgrades", func() bool { return strings.Contains(h.executed(), ";") && ended(d)() })
 	if got, want := h.executed(), "demo[] continue=false; demo[] continue=false kubernetes"; got != want {

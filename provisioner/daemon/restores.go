@@ -11,17 +11,11 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/restore"
 	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/util/fault"
-	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
-
-// restoreHost is a Host that can restore etcd.
-type restoreHost interface {
-	Restore(ctx context.Context, r web.RestoreRequest, by string, g source.Generation, publish func(store.Event)) (*cluster.Restore, error)
-}
 
 // restoreOp is the operation of an etcd restore. Only a request leads here: the daemon neither starts nor continues one.
 type restoreOp struct {

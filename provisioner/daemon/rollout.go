@@ -42,7 +42,7 @@ type rolloutRunner struct {
 type rolloutOp struct {
 	rollouts *rolloutRunner
 	by       string
-	upgrade  wholeUpgrade
+	upgrade  Upgrade
 	request  web.UpgradeRequest
 	// generation is the inventory that it is planned with.
 	generation source.Generation
@@ -77,6 +77,11 @@ func (ro *rolloutRunner) newRollout(ctx context.Context, r web.UpgradeRequest, b
 	}
 	r.Digest = ""
 	return &rolloutOp{rollouts: ro, by: by, upgrade: u, request: r, generation: g, reloads: ro.inventory.countReloads(), automatic: automatic}, nil
+}
+
+// newUpgrade asks the host for an upgrade.
+func (ro *rolloutRunner) newUpgrade(ctx context.Context, l *leading, r web.UpgradeRequest, g source.Generation) (Upgrade, error) {
+	return ro.host.Upgrade(ctx, r, g, l.controller, ro.events.published)
 }
 
 // Plan implements operation.
@@ -183,11 +188,6 @@ func (o *rolloutOp) settleOrders(c *record.Cluster, end ending) {
 		return
 	}
 	c.CloseJobs(func(j record.OpenJob) bool { return j.Run == id && j.IsRollout() })
-}
-
-// follower is an Upgrade that can ask the newest inventory before each node.
-type follower interface {
-	Follow(newest func() source.Generation, always bool)
 }
 
 // planRollout makes and plans a rollout that the daemon continues or begins by itself.

@@ -46,6 +46,8 @@ func (u undone) Plan(context.Context) (upgrade.Plan, error) {
 	return plan, nil
 }
 
+func (u undone) Compare(ctx context.Context) (upgrade.Plan, error) { return u.Plan(ctx) }
+
 func (u undone) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, error) {
 	var run func(context.Context) error
 	u.h.set(func() { u.h.requests, run = append(u.h.requests, u.r), u.h.run })
@@ -68,7 +70,7 @@ func TestI19NoFurtherNodeGetsAnUndoneConfigUntilItChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h, d := newUpgrading(t, openState(t), done)
-		d.host, d.settings.value.AutoConfigure = adaptHost(undoing{h}), true
+		d.host, d.settings.value.AutoConfigure = undoing{h}, true
 		s := &site{t, d, h, start(t, d, configs("g1", good, "old bad bad"))}
 		s.expect("at first", "demo failure", 1)
 		must(t, d.Hold(t.Context(), store.Hold{Cluster: "demo", Node: "node-2"}))
@@ -105,7 +107,7 @@ func TestI19OnlyTheStoppedValuesDecideWhetherACommitEndsASuspension(t *testing.T
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				h, d := newUpgrading(t, openState(t), map[bool]func(context.Context) error{true: untilStopped, false: done}[tt.stop])
-				d.host, d.settings.value.AutoConfigure = adaptHost(undoing{h}), true
+				d.host, d.settings.value.AutoConfigure = undoing{h}, true
 				s := &site{t, d, h, start(t, d, configs("g1", good, first))}
 				cause := "demo failure"
 				if idle(); tt.stop {

@@ -58,12 +58,6 @@ func (s stopped) narrowToFailed(records []upgrade.Record) stopped {
 	return s
 }
 
-// configReader is a Host that can tell how the machine config of a node has changed.
-type configReader interface {
-	Fingerprint(g source.Generation, n inventory.Node) (string, error)
-	AskedValues(g source.Generation, n inventory.Node, values []string) ([]string, error)
-}
-
 // unknownTarget is the digest of a config that cannot be rendered. It never counts as a change (I14).
 const unknownTarget = "unknown"
 

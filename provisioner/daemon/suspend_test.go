@@ -72,7 +72,7 @@ func newSite(t *testing.T, state *store.Store, g source.Generation, run func(con
 func (s *site) restart(g source.Generation) {
 	s.kill()
 	s.Daemon = newDaemon(s.t, s.h.fakeHost)
-	s.host, s.settings.value.AutoUpgrade = adaptHost(s.h), true
+	s.host, s.settings.value.AutoUpgrade = s.h, true
 	s.kill = start(s.t, s.Daemon, g)
 }
 
@@ -236,15 +236,16 @@ type undrained struct{}
 func (undrained) Plan(context.Context) (cluster.RemovalPlan, error) {
 	return cluster.RemovalPlan{}, nil
 }
-func (undrained) Run(context.Context) error { return errors.New("pods are left") }
-func (undrained) RunID() string             { return "R1" }
-func (undrained) Remains() string           { return "" }
+func (undrained) Run(context.Context) error       { return errors.New("pods are left") }
+func (undrained) Follow(func() source.Generation) {}
+func (undrained) RunID() string                   { return "R1" }
+func (undrained) Remains() string                 { return "" }
 
 func TestI19AFailedRemovalSuspendsItsCluster(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h, d := newUpgrading(t, openState(t), done)
-		d.host = adaptHost(failingRemoval{h})
+		d.host = failingRemoval{h}
 		s := &site{t, d, h, start(t, d, versions("g1", good))}
 		_, err := d.StartRemoval(t.Context(), web.RemovalRequest{Cluster: "demo", Node: "node-1"})
 		must(t, err)

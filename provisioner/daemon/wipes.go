@@ -8,17 +8,11 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/diskwipe"
 	"github.com/talos-provision/provision/internal/util/fault"
-	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
-
-// wipeHost is a Host that can wipe data disks.
-type wipeHost interface {
-	Wipe(ctx context.Context, r web.WipeRequest, g source.Generation, publish func(store.Event)) (*cluster.Wipe, error)
-}
 
 // wipeOp is the operation of a wipe. Only a request leads here: the daemon neither starts nor continues one.
 type wipeOp struct {

@@ -82,12 +82,6 @@ func (ro *rolloutRunner) ownsRun(run storedRun) bool {
 	return hasActive[*rolloutOp](ro.jobs, run.Cluster) || run.unfinished() && r != nil && r.Run == run.ID
 }
 
-// withdrawer is an Upgrade that can end the last rollout of its cluster without completing it.
-type withdrawer interface {
-	Withdraw(ctx context.Context, id string) (upgrade.Result, error)
-	Uncordon(ctx context.Context, all bool) (upgrade.Result, error)
-}
-
 // errCleanup is wrapped by a failure to end a withdrawn rollout, which is retried soon.
 var errCleanup = errors.New("the inventory no longer asks for the last rollout")
 
@@ -124,8 +118,8 @@ func (ro *rolloutRunner) cleanUp(ctx context.Context, g source.Generation, name 
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	u, err := ro.withdrawerOf(ctx, g, run)
-	if err != nil || u == nil {
+	u, err := ro.upgradeFor(ctx, g, run)
+	if err != nil {
 		return done, err
 	}
 	if withdrawn && !run.Withdrawn {
@@ -141,7 +135,7 @@ func (ro *rolloutRunner) cleanUp(ctx context.Context, g source.Generation, name 
 }
 
 // uncordon adds to a cleanup which nodes it has uncordoned, and why others stay cordoned.
-func (ro *rolloutRunner) uncordon(ctx context.Context, u withdrawer, run storedRun, all bool, done *web.Cleanup) error {
+func (ro *rolloutRunner) uncordon(ctx context.Context, u Upgrade, run storedRun, all bool, done *web.Cleanup) error {
 	result, err := u.Uncordon(ctx, all)
 	for _, n := range result.Nodes {
 		done.Uncordoned = append(done.Uncordoned, n.Node)
@@ -156,18 +150,17 @@ func (ro *rolloutRunner) uncordon(ctx context.Context, u withdrawer, run storedR
 	return err
 }
 
-// withdrawerOf returns nil for a Host that has none.
-func (ro *rolloutRunner) withdrawerOf(ctx context.Context, g source.Generation, run storedRun) (withdrawer, error) {
+// upgradeFor returns an upgrade that can end a stored rollout.
+func (ro *rolloutRunner) upgradeFor(ctx context.Context, g source.Generation, run storedRun) (Upgrade, error) {
 	l, err := ro.leadership.leader()
 	if err != nil {
 		return nil, err
 	}
-	u, err := ro.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: run.Cluster, Config: run.Software == upgrade.SoftwareConfig}, g)
-	return u.withdrawer, err
+	return ro.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: run.Cluster, Config: run.Software == upgrade.SoftwareConfig}, g)
 }
 
 // withdraw returns the title of the rollout. Its entry in the history stays as it is.
-func (ro *rolloutRunner) withdraw(ctx context.Context, g source.Generation, u withdrawer, run storedRun) (string, error) {
+func (ro *rolloutRunner) withdraw(ctx context.Context, g source.Generation, u Upgrade, run storedRun) (string, error) {
 	if err := ro.noteRevert(g, run); err != nil {
 		return "", err
 	}

@@ -23,6 +23,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -145,7 +146,7 @@ func (s *site) start(duty daemon.Duty) {
 	s.must(err)
 	ctx, cancel := context.WithCancel(s.t.Context())
 	p := &process{state: state, cancel: cancel, ended: make(chan struct{})}
-	options := daemon.Options{Store: state, Host: siteHost{s, state}, Settings: daemon.Settings{AutoInstall: s.serves, Budgets: budgets()}}
+	options := daemon.Options{Store: state, Host: siteHost{site: s, state: state}, Settings: daemon.Settings{AutoInstall: s.serves, Budgets: budgets()}}
 	run := func() error { return p.Run(ctx, fixedSource{s.generation}) }
 	if s.serves {
 		p.Daemon, err = daemon.New(options)
@@ -214,6 +215,7 @@ func budgets() install.Budgets {
 
 // siteHost has the world's clients where package host has those that need a network.
 type siteHost struct {
+	daemon.Host // is nil, because no history probes a node, plans a commit, verifies a file or wipes data disks
 	*site
 	state *store.Store
 }
@@ -254,6 +256,18 @@ func (siteHost) Removal(context.Context, web.RemovalRequest, string, source.Gene
 	return nil, errors.ErrUnsupported
 }
 
+func (siteHost) Fingerprint(source.Generation, inventory.Node) (string, error) {
+	return "", errors.ErrUnsupported
+}
+
+func (siteHost) AskedValues(source.Generation, inventory.Node, []string) ([]string, error) {
+	return nil, errors.ErrUnsupported
+}
+
+func (siteHost) ControllerLeases(context.Context, string, source.Generation) (controllers.API, error) {
+	return nil, errors.ErrUnsupported
+}
+
 // Prepare ends a daemon's busy loop of runs, in which the virtual clock would stand still for ever.
 func (h siteHost) Prepare(ctx context.Context, plan install.Plan) error {
 	if h.runs.Add(1) == maxRuns {
@@ -283,3 +297,7 @@ func (fixedSource) Run(context.Context) error                         { return n
 func (fixedSource) Status() source.Status                             { return source.Status{} }
 func (fixedSource) Reload()                                           {}
 func (fixedSource) Name() string                                      { return "the model" }
+
+func (fixedSource) Inspect(context.Context, string, func(source.Proposal) error) error {
+	return source.ErrNoProposal
+}

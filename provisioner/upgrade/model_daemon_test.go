@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/inventory"
@@ -25,6 +26,7 @@ import (
 // site lets the real daemon work on a world. It stands for package cluster, which needs BMCs and a Kubernetes API.
 type site struct {
 	*world
+	bareHost
 	o     upgrade.Options
 	state *store.Store // the daemon's
 	// The world's mutex guards the following fields.
@@ -38,6 +40,16 @@ type site struct {
 	beforeStart func()
 	// betweenPolls keeps commits from the daemon until it asks. Only the history's goroutine uses it.
 	betweenPolls bool
+}
+
+// bareHost has neither backups nor controller Leases. Its Host is nil, because no history probes a node, plans a commit, or
+// works on snapshots or data disks.
+type bareHost struct{ daemon.Host }
+
+func (bareHost) BackupConfig() cluster.BackupConfig { return cluster.BackupConfig{} }
+
+func (bareHost) ControllerLeases(context.Context, string, source.Generation) (controllers.API, error) {
+	return nil, errors.ErrUnsupported
 }
 
 // serve runs a daemon until ctx ends, and another one some time after each kill.
@@ -78,6 +90,10 @@ func (r repository) Load(context.Context) (g source.Generation, _ error) {
 func (repository) Run(context.Context) error { return nil }
 func (repository) Status() source.Status     { return source.Status{} }
 func (repository) Name() string              { return "the model" }
+
+func (repository) Inspect(context.Context, string, func(source.Proposal) error) error {
+	return source.ErrNoProposal
+}
 
 // Reload delivers a commit that no poll has found yet.
 func (r repository) Reload() {
@@ -262,6 +278,10 @@ func (j *job) Plan(ctx context.Context) (upgrade.Plan, error) {
 	return plan, err
 }
 
+func (j *job) Compare(ctx context.Context) (upgrade.Plan, error) { return j.Plan(ctx) }
+
+func (*job) Unmanaged(context.Context) ([]web.UnmanagedMember, error) { return nil, nil }
+
 func (j *job) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, error) {
 	if err := cluster.Admit(plan, j.o.Continue); err != nil {
 		return upgrade.Result{}, fmt.Errorf("%w: %w", upgrade.ErrParked, err)
@@ -320,6 +340,8 @@ type removalJob struct{ *job }
 func (removalJob) Plan(context.Context) (cluster.RemovalPlan, error) {
 	return cluster.RemovalPlan{}, nil
 }
+
+func (removalJob) Follow(func() source.Generation) {}
 
 func (removalJob) Remains() string { return "" }
 

@@ -1,6 +1,0 @@
-package daemon
-
-type (
-	WholeHost    = wholeHost
-	WholeUpgrade = wholeUpgrade
-)
