@@ -17,6 +17,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 // serveFixture serves the pages of a daemon with the given data, with the headers of package web.
 func serveFixture(t *testing.T, control *dashboardtest.Control, now func() time.Time) string {
 	t.Helper()
+	control.Now = now
 	h, err := dashboard.New(dashboard.Options{
 		Control: control, Version: "v1.0.0", Now: now, Pace: 100 * time.Millisecond, Heartbeat: time.Second,
 		Viewer: func(context.Context) dashboard.Viewer {

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/cluster/pending"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -16,22 +18,36 @@ import (
 // daemonAPI has every call that a command makes. *web.Client and *daemon.Own implement it.
 type daemonAPI interface {
 	daemon.Client
-	web.BackupKeeper
-	web.Comparer
-	web.ConditionReader
-	web.KindAbandoner
-	web.PartsReader
-	web.PendingKeeper
-	web.Restorer
-	web.Resumer
-	web.SurvivorSaver
-	web.Suspender
-	web.Wiper
-	AbandonJob(ctx context.Context, cluster, id string) (web.AbandonedJob, error)
+
+	Hardware(ctx context.Context, cluster, node string) (bmc.Parts, error)
+	Conditions(ctx context.Context, cluster string) ([]web.Condition, error)
 	Diagnose(ctx context.Context, cluster string) (web.Condition, error)
-	PendingRestores(ctx context.Context) (web.PendingRestores, error)
-	WaitRestore(ctx context.Context, id string) (web.RestoreInfo, error)
+	Compare(ctx context.Context, cluster string) (web.Comparison, error)
+	PendingKeys(ctx context.Context) (pending.Book, error)
+
+	Suspensions(ctx context.Context) ([]web.Suspension, error)
+	Suspend(ctx context.Context, cluster, reason string) (web.Suspension, error)
+	Resume(ctx context.Context, cluster string) ([]web.Suspension, error)
+	PlanResume(ctx context.Context, cluster string) (web.Resumption, error)
+	CleanUp(ctx context.Context, cluster string) (web.Cleanup, error)
+	AbandonJob(ctx context.Context, cluster, id string) (web.AbandonedJob, error)
+	AbandonKind(ctx context.Context, cluster, kind string) (web.UpgradeInfo, error)
+
+	PlanWipe(ctx context.Context, r web.WipeRequest) (web.WipePlan, error)
+	StartWipe(ctx context.Context, r web.WipeRequest) (web.WipeInfo, error)
 	WaitWipe(ctx context.Context, id string) (web.WipeInfo, error)
+
+	BackupStatuses(ctx context.Context) ([]web.BackupStatus, error)
+	Snapshots(ctx context.Context, cluster string) ([]web.Snapshot, error)
+	TakeSnapshot(ctx context.Context, cluster string) (web.TakenSnapshot, error)
+	TakeSnapshotWithoutQuorum(ctx context.Context, cluster string) (web.TakenSnapshot, error)
+	VerifySnapshot(ctx context.Context, cluster string, r web.VerifyRequest) (web.VerifiedSnapshot, error)
+
+	PlanRestore(ctx context.Context, r web.RestoreRequest) (web.RestorePlan, error)
+	StartRestore(ctx context.Context, r web.RestoreRequest) (web.RestoreInfo, error)
+	WaitRestore(ctx context.Context, id string) (web.RestoreInfo, error)
+	PendingRestores(ctx context.Context) (web.PendingRestores, error)
+	AbandonRestore(ctx context.Context, cluster string) (web.RestoreInfo, error)
 }
 
 // client is the daemon that a command asks.

@@ -104,11 +104,7 @@ func (s *session) watchedBy(ctx context.Context, remote *web.Client) (watched, e
 		w.title, w.over = "a command on "+runs[i].Cluster+", watching", func(ctx context.Context) bool { return !remote.Available(ctx) }
 	}
 	w.jobs = func(ctx context.Context) ([]web.Job, error) {
-		jobs, err := remote.Jobs(ctx, s.flags.cluster)
-		if errors.Is(err, web.ErrNotFound) { // an older daemon
-			return web.ReleasedJobs{Controller: remote}.Jobs(ctx, s.flags.cluster)
-		}
-		return jobs, err
+		return remote.Jobs(ctx, s.flags.cluster)
 	}
 	jobs, err := w.jobs(ctx)
 	for _, j := range jobs {

@@ -157,7 +157,7 @@ type installingError struct{ error }
 
 func (installingError) Is(target error) bool { return target == backup.ErrNoCluster }
 
-// BackupStatuses implements web.BackupKeeper.
+// BackupStatuses implements web.Controller.
 func (d *Daemon) BackupStatuses(context.Context) ([]web.BackupStatus, error) {
 	return d.backups.backupStatuses(), nil
 }

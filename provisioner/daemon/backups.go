@@ -52,12 +52,12 @@ func withCluster[T any](ctx context.Context, bk *backupKeeper, name string, use 
 	return value, err
 }
 
-// Snapshots implements web.BackupKeeper.
+// Snapshots implements web.Controller.
 func (d *Daemon) Snapshots(ctx context.Context, name string) ([]web.Snapshot, error) {
 	return withBackups(ctx, d.backups, name, (*cluster.Backups).List)
 }
 
-// VerifySnapshot implements web.BackupKeeper.
+// VerifySnapshot implements web.Controller.
 func (d *Daemon) VerifySnapshot(ctx context.Context, name string, r web.VerifyRequest) (web.VerifiedSnapshot, error) {
 	if filepath.IsAbs(r.Name) {
 		return withCluster(ctx, d.backups, name, func(ctx context.Context, g source.Generation) (web.VerifiedSnapshot, error) {
@@ -67,12 +67,12 @@ func (d *Daemon) VerifySnapshot(ctx context.Context, name string, r web.VerifyRe
 	return withBackups(ctx, d.backups, name, func(b *cluster.Backups, ctx context.Context) (web.VerifiedSnapshot, error) { return b.Verify(ctx, r) })
 }
 
-// TakeSnapshot implements web.BackupKeeper.
+// TakeSnapshot implements web.Controller.
 func (d *Daemon) TakeSnapshot(ctx context.Context, name string) (web.TakenSnapshot, error) {
 	return d.backups.takeSnapshot(ctx, name, (*cluster.Backups).Take)
 }
 
-// TakeSnapshotWithoutQuorum implements web.SurvivorSaver.
+// TakeSnapshotWithoutQuorum implements web.Controller.
 func (d *Daemon) TakeSnapshotWithoutQuorum(ctx context.Context, name string) (web.TakenSnapshot, error) {
 	return d.backups.takeSnapshot(ctx, name, (*cluster.Backups).TakeWithoutQuorum)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// ClusterHealths implements web.ClusterHealthReader.
+// ClusterHealths implements web.Controller.
 func (d *Daemon) ClusterHealths(_ context.Context, cluster string) ([]web.ClusterHealth, error) {
 	settings := d.settings.get()
 	l, _ := d.leadership.leader()

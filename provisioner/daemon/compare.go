@@ -41,7 +41,7 @@ func (rc *reconciler) differenceThen(ctx context.Context, g source.Generation, r
 	return plan, err
 }
 
-// Compare implements web.Comparer.
+// Compare implements web.Controller.
 func (d *Daemon) Compare(ctx context.Context, name string) (web.Comparison, error) {
 	if _, err := d.leadership.leader(); err != nil {
 		return web.Comparison{}, err

@@ -15,7 +15,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Conditions implements web.ConditionReader.
+// Conditions implements web.Controller.
 func (d *Daemon) Conditions(ctx context.Context, cluster string) ([]web.Condition, error) {
 	var names []string
 	switch g := d.inventory.newestGeneration(); {

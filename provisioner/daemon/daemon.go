@@ -159,6 +159,8 @@ type Daemon struct {
 	blockers    *blockerDates
 }
 
+var _ web.Controller = (*Daemon)(nil)
+
 // New makes a daemon. It does nothing yet.
 func New(o Options) (*Daemon, error) {
 	if o.Store == nil || o.Host == nil {

@@ -76,27 +76,27 @@ func (g guests) StartRemoval(context.Context, web.RemovalRequest) (web.RemovalIn
 	return web.RemovalInfo{}, g.busy()
 }
 
-// PlanWipe implements web.Wiper.
+// PlanWipe implements web.Controller.
 func (g guests) PlanWipe(context.Context, web.WipeRequest) (web.WipePlan, error) {
 	return web.WipePlan{}, g.busy()
 }
 
-// StartWipe implements web.Wiper.
+// StartWipe implements web.Controller.
 func (g guests) StartWipe(context.Context, web.WipeRequest) (web.WipeInfo, error) {
 	return web.WipeInfo{}, g.busy()
 }
 
-// PlanRestore implements web.Restorer.
+// PlanRestore implements web.Controller.
 func (g guests) PlanRestore(context.Context, web.RestoreRequest) (web.RestorePlan, error) {
 	return web.RestorePlan{}, g.busy()
 }
 
-// StartRestore implements web.Restorer.
+// StartRestore implements web.Controller.
 func (g guests) StartRestore(context.Context, web.RestoreRequest) (web.RestoreInfo, error) {
 	return web.RestoreInfo{}, g.busy()
 }
 
-// AbandonRestore implements web.Restorer.
+// AbandonRestore implements web.Controller.
 func (g guests) AbandonRestore(context.Context, string) (web.RestoreInfo, error) {
 	return web.RestoreInfo{}, g.busy()
 }
@@ -111,7 +111,7 @@ func (g guests) AbandonJob(context.Context, string, string) (web.AbandonedJob, e
 	return web.AbandonedJob{}, g.busy()
 }
 
-// AbandonKind implements web.KindAbandoner.
+// AbandonKind implements web.Controller.
 func (g guests) AbandonKind(context.Context, string, string) (web.UpgradeInfo, error) {
 	return web.UpgradeInfo{}, g.busy()
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Jobs implements web.JobManager.
+// Jobs implements web.Controller.
 func (d *Daemon) Jobs(_ context.Context, cluster string) ([]web.Job, error) {
 	return d.history.listJobs(cluster)
 }
 
-// StopJob implements web.JobManager.
+// StopJob implements web.Controller.
 func (d *Daemon) StopJob(ctx context.Context, id string) error {
 	j := d.jobs.findJob(id)
 	if j == nil || !j.active() {

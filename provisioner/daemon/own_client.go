@@ -96,7 +96,7 @@ func (o *Own) AbandonUpgrade(ctx context.Context, cluster string) (web.UpgradeIn
 	return o.Daemon.AbandonUpgrade(web.OnBehalfOf(ctx, o.user), cluster)
 }
 
-// AbandonKind implements web.KindAbandoner.
+// AbandonKind implements web.Controller.
 func (o *Own) AbandonKind(ctx context.Context, cluster, kind string) (web.UpgradeInfo, error) {
 	return o.Daemon.AbandonKind(web.OnBehalfOf(ctx, o.user), cluster, kind)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// PendingKeys implements web.PendingKeeper.
+// PendingKeys implements web.Controller.
 func (d *Daemon) PendingKeys(context.Context) (pending.Book, error) {
 	return pending.Load(d.opts.Store)
 }

@@ -294,7 +294,7 @@ func (pr *prober) healthOf(l *leading, settings Settings, n inventory.Node, work
 	return h
 }
 
-// Statuses implements web.StatusReader.
+// Statuses implements web.Controller.
 func (d *Daemon) Statuses(_ context.Context, cluster string) ([]web.NodeStatus, error) {
 	settings := d.settings.get()
 	g := d.inventory.newestGeneration()

@@ -105,7 +105,7 @@ func (o *restoreOp) suspend(context.Context) (undo func() error, err error) {
 	}, err
 }
 
-// PlanRestore implements web.Restorer.
+// PlanRestore implements web.Controller.
 func (d *Daemon) PlanRestore(ctx context.Context, r web.RestoreRequest) (web.RestorePlan, error) {
 	op, busy, err := restoreJobs.plan(ctx, d.manual, r.Cluster, r)
 	if err != nil {
@@ -119,7 +119,7 @@ func (d *Daemon) PlanRestore(ctx context.Context, r web.RestoreRequest) (web.Res
 	return plan, nil
 }
 
-// StartRestore implements web.Restorer.
+// StartRestore implements web.Controller.
 func (d *Daemon) StartRestore(ctx context.Context, r web.RestoreRequest) (web.RestoreInfo, error) {
 	if r.Digest == "" {
 		return web.RestoreInfo{}, errNoDigest()
@@ -135,12 +135,12 @@ func (j *job) restoreInfo(active bool) web.RestoreInfo {
 	return info
 }
 
-// Restores implements web.Restorer.
+// Restores implements web.Controller.
 func (d *Daemon) Restores(context.Context) ([]web.RestoreInfo, error) {
 	return restoreJobs.list(d.manual), nil
 }
 
-// AbandonRestore implements web.Restorer.
+// AbandonRestore implements web.Controller.
 func (d *Daemon) AbandonRestore(ctx context.Context, name string) (info web.RestoreInfo, err error) {
 	if _, err := d.leadership.leader(); err != nil {
 		return web.RestoreInfo{}, err
@@ -171,12 +171,12 @@ func (mj *manualJobs) abandonRestore(ctx context.Context, name string) (web.Rest
 	return info, errors.Join(restore.End(registry, name), mj.opts.Store.Tell(event))
 }
 
-// StartRestore implements web.Restorer.
+// StartRestore implements web.Controller.
 func (o *Own) StartRestore(ctx context.Context, r web.RestoreRequest) (web.RestoreInfo, error) {
 	return o.Daemon.StartRestore(web.OnBehalfOf(ctx, o.user), r)
 }
 
-// AbandonRestore implements web.Restorer.
+// AbandonRestore implements web.Controller.
 func (o *Own) AbandonRestore(ctx context.Context, name string) (web.RestoreInfo, error) {
 	return o.Daemon.AbandonRestore(web.OnBehalfOf(ctx, o.user), name)
 }

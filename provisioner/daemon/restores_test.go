@@ -16,7 +16,7 @@ func TestAGuestCanNeitherStartNorAbandonARestore(t *testing.T) {
 		if err := (restore.Record{Run: "r1", First: "n1"}).Save(o.registry(o.inventory.newestGeneration()), "demo"); err != nil {
 			return err
 		}
-		guest, _ := o.Guests("demo").(web.Restorer)
+		guest := o.Guests("demo")
 		_, errPlan := guest.PlanRestore(ctx, web.RestoreRequest{Cluster: "demo"})
 		_, errStart := guest.StartRestore(ctx, web.RestoreRequest{Cluster: "demo", Digest: "d"})
 		_, errAbandon := guest.AbandonRestore(ctx, "demo")

@@ -75,7 +75,7 @@ func (o *rolloutOp) forgetRefusedFlags(c *record.Cluster) {
 	}
 }
 
-// PlanResume implements web.Resumer.
+// PlanResume implements web.Controller.
 func (d *Daemon) PlanResume(_ context.Context, cluster string) (plan web.Resumption, err error) {
 	g := d.inventory.newestGeneration()
 	defer g.Pin()()
@@ -256,7 +256,7 @@ func (ro *rolloutRunner) wasApproved(plan upgrade.Plan) bool {
 	})
 }
 
-// CleanUp implements web.Resumer.
+// CleanUp implements web.Controller.
 func (d *Daemon) CleanUp(ctx context.Context, cluster string) (web.Cleanup, error) {
 	g := d.inventory.newestGeneration()
 	defer g.Pin()()

@@ -27,7 +27,7 @@ type suspender struct {
 	queue       *rolloutQueue
 }
 
-// Suspensions implements web.Suspender.
+// Suspensions implements web.Controller.
 func (d *Daemon) Suspensions(context.Context) ([]web.Suspension, error) {
 	return d.suspender.suspensions()
 }
@@ -57,7 +57,7 @@ func shownSuspension(s store.Suspension, cluster string) web.Suspension {
 	return web.Suspension{Cluster: cluster, Cause: s.Cause, Reason: s.Reason, By: s.By, Since: s.Since, Kind: s.Kind}
 }
 
-// Suspend implements web.Suspender. It does not wait until the interrupted work has ended.
+// Suspend implements web.Controller. It does not wait until the interrupted work has ended.
 func (d *Daemon) Suspend(ctx context.Context, cluster, reason string) (web.Suspension, error) {
 	if g := d.inventory.newestGeneration(); len(nodesIn(g, cluster)) == 0 {
 		return web.Suspension{}, refuseCluster(cluster)
@@ -126,7 +126,7 @@ func (su *suspender) interruptAutomatic(cluster string) {
 	}
 }
 
-// Resume implements web.Suspender. It fetches first, because the stopped change may have been reverted since the last poll.
+// Resume implements web.Controller. It fetches first, because the stopped change may have been reverted since the last poll.
 func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, error) {
 	if err := d.inventory.fetch(ctx); err != nil {
 		return nil, err
@@ -235,12 +235,12 @@ func (su *suspender) settleSuspensions(g source.Generation, cluster string) erro
 	return err
 }
 
-// Suspend implements web.Suspender.
+// Suspend implements web.Controller.
 func (o *Own) Suspend(ctx context.Context, cluster, reason string) (web.Suspension, error) {
 	return o.Daemon.Suspend(web.OnBehalfOf(ctx, o.user), cluster, reason)
 }
 
-// Resume implements web.Suspender.
+// Resume implements web.Controller.
 func (o *Own) Resume(ctx context.Context, cluster string) ([]web.Suspension, error) {
 	return o.Daemon.Resume(web.OnBehalfOf(ctx, o.user), cluster)
 }

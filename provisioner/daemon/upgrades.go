@@ -125,7 +125,7 @@ func (d *Daemon) StopUpgrade(ctx context.Context, cluster string) error {
 	return web.NotFound("no rollout of %s is active", cluster)
 }
 
-// AbandonKind implements web.KindAbandoner.
+// AbandonKind implements web.Controller.
 func (d *Daemon) AbandonKind(ctx context.Context, cluster, kind string) (web.UpgradeInfo, error) {
 	var run upgrade.Run
 	found, err := d.opts.Store.UpgradeRun(cluster, &run)

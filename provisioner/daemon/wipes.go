@@ -71,7 +71,7 @@ func (o *wipeOp) describeOrder() (record.OpenJob, bool, error) {
 // settleOrders implements listedOp.
 func (o *wipeOp) settleOrders(c *record.Cluster, end ending) { closeWhenDone(c, o.past.ID, end) }
 
-// PlanWipe implements web.Wiper.
+// PlanWipe implements web.Controller.
 func (d *Daemon) PlanWipe(ctx context.Context, r web.WipeRequest) (web.WipePlan, error) {
 	op, busy, err := wipeJobs.plan(ctx, d.manual, r.Cluster, r)
 	if err != nil {
@@ -84,7 +84,7 @@ func (d *Daemon) PlanWipe(ctx context.Context, r web.WipeRequest) (web.WipePlan,
 	return plan, nil
 }
 
-// StartWipe implements web.Wiper.
+// StartWipe implements web.Controller.
 func (d *Daemon) StartWipe(ctx context.Context, r web.WipeRequest) (web.WipeInfo, error) {
 	if r.Digest == "" {
 		return web.WipeInfo{}, errNoDigest()
@@ -100,10 +100,10 @@ func (j *job) wipeInfo(active bool) web.WipeInfo {
 	return info
 }
 
-// Wipes implements web.Wiper.
+// Wipes implements web.Controller.
 func (d *Daemon) Wipes(context.Context) ([]web.WipeInfo, error) { return wipeJobs.list(d.manual), nil }
 
-// StartWipe implements web.Wiper.
+// StartWipe implements web.Controller.
 func (o *Own) StartWipe(ctx context.Context, r web.WipeRequest) (web.WipeInfo, error) {
 	return o.Daemon.StartWipe(web.OnBehalfOf(ctx, o.user), r)
 }

@@ -92,40 +92,19 @@ type BackupStatus struct {
 	Command string `json:"command,omitempty"`
 }
 
-// BackupKeeper is a Controller or a client that keeps backups of etcd.
-type BackupKeeper interface {
-	// BackupStatuses returns the clusters that have or need backups. Only the daemon that leads a site knows any.
-	BackupStatuses(ctx context.Context) ([]BackupStatus, error)
-	// Snapshots returns those of a cluster, newest first.
-	Snapshots(ctx context.Context, cluster string) ([]Snapshot, error)
-	TakeSnapshot(ctx context.Context, cluster string) (TakenSnapshot, error)
-	VerifySnapshot(ctx context.Context, cluster string, r VerifyRequest) (VerifiedSnapshot, error)
-}
-
-// SurvivorSaver is a BackupKeeper that can back up an etcd without a quorum.
-type SurvivorSaver interface {
-	// TakeSnapshotWithoutQuorum is like TakeSnapshot, but also accepts a member without a quorum that is ahead of the newest snapshot.
-	TakeSnapshotWithoutQuorum(ctx context.Context, cluster string) (TakenSnapshot, error)
-}
-
-var (
-	_ BackupKeeper  = (*Client)(nil)
-	_ SurvivorSaver = (*Client)(nil)
-)
-
 func backupRoutes() []route {
 	const snapshots = Prefix + "/clusters/{cluster}/snapshots"
 	return []route{{
-		method: "GET", path: Prefix + "/etcd-backups", role: roleRead, handler: reads(controller.BackupStatuses),
+		method: "GET", path: Prefix + "/etcd-backups", role: roleRead, handler: reads(Controller.BackupStatuses),
 		id: "etcdBackups", summary: "The age of each cluster's latest etcd snapshot, and whether its backups fail.", result: "The status by cluster.",
 	}, {
-		method: "GET", path: snapshots, role: roleRead, handler: onCluster(controller.Snapshots), slow: true,
+		method: "GET", path: snapshots, role: roleRead, handler: onCluster(Controller.Snapshots), slow: true,
 		id: "snapshots", summary: "The stored etcd snapshots of a cluster.", result: "The snapshots, newest first.",
 	}, {
-		method: "POST", path: snapshots, role: roleAdmin, handler: onCluster(controller.TakeSnapshot), slow: true, status: http.StatusCreated,
+		method: "POST", path: snapshots, role: roleAdmin, handler: onCluster(Controller.TakeSnapshot), slow: true, status: http.StatusCreated,
 		id: "takeSnapshot", summary: "Take and store an etcd snapshot, then apply retention.", result: "The stored snapshot.",
 	}, {
-		method: "POST", path: snapshots + "/without-quorum", role: roleAdmin, handler: onCluster(controller.TakeSnapshotWithoutQuorum), slow: true, status: http.StatusCreated,
+		method: "POST", path: snapshots + "/without-quorum", role: roleAdmin, handler: onCluster(Controller.TakeSnapshotWithoutQuorum), slow: true, status: http.StatusCreated,
 		id: "takeSnapshotWithoutQuorum", summary: "Take a snapshot also from a member without a quorum, if that is ahead of the latest snapshot.", result: "The stored snapshot.",
 	}, {
 		method: "POST", path: snapshots + "/verify", role: roleAdmin, handler: accepts((*Server).verifySnapshot), slow: true,
@@ -142,27 +121,27 @@ func snapshotsPath(cluster string) string {
 	return "/clusters/" + url.PathEscape(cluster) + "/snapshots"
 }
 
-// BackupStatuses implements BackupKeeper.
+// BackupStatuses calls Controller.BackupStatuses.
 func (c *Client) BackupStatuses(ctx context.Context) ([]BackupStatus, error) {
 	return get[[]BackupStatus](ctx, c, "/etcd-backups", nil)
 }
 
-// Snapshots implements BackupKeeper.
+// Snapshots calls Controller.Snapshots.
 func (c *Client) Snapshots(ctx context.Context, cluster string) ([]Snapshot, error) {
 	return get[[]Snapshot](ctx, c, snapshotsPath(cluster), nil)
 }
 
-// TakeSnapshot implements BackupKeeper.
+// TakeSnapshot calls Controller.TakeSnapshot.
 func (c *Client) TakeSnapshot(ctx context.Context, cluster string) (TakenSnapshot, error) {
 	return post[TakenSnapshot](ctx, c, planTimeout, snapshotsPath(cluster), nil)
 }
 
-// TakeSnapshotWithoutQuorum implements SurvivorSaver.
+// TakeSnapshotWithoutQuorum calls Controller.TakeSnapshotWithoutQuorum.
 func (c *Client) TakeSnapshotWithoutQuorum(ctx context.Context, cluster string) (TakenSnapshot, error) {
 	return post[TakenSnapshot](ctx, c, planTimeout, snapshotsPath(cluster)+"/without-quorum", nil)
 }
 
-// VerifySnapshot implements BackupKeeper.
+// VerifySnapshot calls Controller.VerifySnapshot.
 func (c *Client) VerifySnapshot(ctx context.Context, cluster string, r VerifyRequest) (VerifiedSnapshot, error) {
 	return post[VerifiedSnapshot](ctx, c, planTimeout, snapshotsPath(cluster)+"/verify", r)
 }

@@ -186,7 +186,7 @@ func (c *Client) AbandonUpgrade(ctx context.Context, cluster string) (UpgradeInf
 	return post[UpgradeInfo](ctx, c, callTimeout, "/upgrades/"+url.PathEscape(cluster)+"/abandon", nil)
 }
 
-// AbandonKind implements KindAbandoner.
+// AbandonKind calls Controller.AbandonKind.
 func (c *Client) AbandonKind(ctx context.Context, cluster, kind string) (UpgradeInfo, error) {
 	return post[UpgradeInfo](ctx, c, callTimeout, "/upgrades/"+url.PathEscape(cluster)+"/abandon?kind="+url.QueryEscape(kind), nil)
 }

@@ -107,13 +107,7 @@ func (h ClusterHealth) ListHardwareFaults() []HealthIssue {
 	return slices.DeleteFunc(slices.Clone(h.Findings), func(f HealthIssue) bool { return f.Code != string(verdict.HardwareFault) })
 }
 
-// ClusterHealthReader is a Controller or a client that knows the verdicts on clusters.
-type ClusterHealthReader interface {
-	// ClusterHealths returns those of the probed clusters that have members, by name. An empty cluster means all clusters.
-	ClusterHealths(ctx context.Context, cluster string) ([]ClusterHealth, error)
-}
-
-// ClusterHealths implements ClusterHealthReader.
+// ClusterHealths calls Controller.ClusterHealths.
 func (c *Client) ClusterHealths(ctx context.Context, cluster string) ([]ClusterHealth, error) {
 	return get[[]ClusterHealth](ctx, c, "/cluster-health", ofCluster(cluster))
 }

@@ -21,11 +21,6 @@ type CommitPlan struct {
 	Unknown []string `json:"unknown,omitempty"`
 }
 
-// commitPlanner is a Controller that can plan a commit which is not in use.
-type commitPlanner interface {
-	PlanCommit(ctx context.Context, cluster, commit string) (CommitPlan, error)
-}
-
 func (s *Server) planCommit(c *call) (CommitPlan, error) {
 	plan, err := s.control.PlanCommit(c.Context(), c.PathValue("cluster"), c.URL.Query().Get("commit"))
 	plan.Rollouts = orEmpty(plan.Rollouts)

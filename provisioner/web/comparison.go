@@ -140,24 +140,13 @@ type RolloutNode struct {
 	Schematic *schematic.Diff `json:"schematic,omitempty"`
 }
 
-// Comparer is a Controller or a client that can compare clusters with the inventory.
-type Comparer interface {
-	// Compare asks the nodes of a cluster now. It changes nothing.
-	Compare(ctx context.Context, cluster string) (Comparison, error)
-}
-
-// comparisonKeeper is a Controller that keeps its last comparison of each cluster.
-type comparisonKeeper interface {
-	Comparisons(ctx context.Context) ([]Comparison, error)
-}
-
 func (s *Server) compare(c *call) (Comparison, error) {
 	comparison, err := s.control.Compare(c.Context(), c.PathValue("cluster"))
 	comparison.Rollouts = orEmpty(comparison.Rollouts)
 	return comparison, err
 }
 
-// Compare implements Comparer.
+// Compare calls Controller.Compare.
 func (c *Client) Compare(ctx context.Context, cluster string) (Comparison, error) {
 	return post[Comparison](ctx, c, planTimeout, "/comparisons/"+url.PathEscape(cluster), nil)
 }
@@ -167,12 +156,7 @@ func (c *Client) Comparisons(ctx context.Context) ([]Comparison, error) {
 	return get[[]Comparison](ctx, c, "/comparisons", nil)
 }
 
-// PendingKeeper is a Controller or a client that reads the state's record of the config keys that may be pending.
-type PendingKeeper interface {
-	PendingKeys(ctx context.Context) (pending.Book, error)
-}
-
-// PendingKeys implements PendingKeeper.
+// PendingKeys calls Controller.PendingKeys.
 func (c *Client) PendingKeys(ctx context.Context) (pending.Book, error) {
 	return get[pending.Book](ctx, c, "/pending-keys", nil)
 }

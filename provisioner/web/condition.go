@@ -153,13 +153,7 @@ func (s Suspension) Blocker() Blocker {
 	return b
 }
 
-// ConditionReader is a Controller or a client that knows the conditions of clusters.
-type ConditionReader interface {
-	// Conditions returns them by cluster. An empty cluster means all.
-	Conditions(ctx context.Context, cluster string) ([]Condition, error)
-}
-
-// Conditions implements ConditionReader. Of an older daemon, it returns only the suspensions.
+// Conditions calls Controller.Conditions. Of an older daemon, it returns only the suspensions.
 func (c *Client) Conditions(ctx context.Context, cluster string) ([]Condition, error) {
 	all, err := get[[]Condition](ctx, c, "/conditions", ofCluster(cluster))
 	if !errors.Is(err, ErrNotFound) {
@@ -175,11 +169,6 @@ func (c *Client) Conditions(ctx context.Context, cluster string) ([]Condition, e
 		err = nil
 	}
 	return all, err
-}
-
-// diagnoser is a Controller that can probe its nodes on request.
-type diagnoser interface {
-	Diagnose(ctx context.Context, cluster string) (Condition, error)
 }
 
 func (s *Server) diagnose(c *call) (Condition, error) {

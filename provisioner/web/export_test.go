@@ -60,5 +60,3 @@ func Codes() []Code {
 
 // OpenStreams is how many streams are open.
 func (s *Server) OpenStreams() int { return len(s.streams) }
-
-type WholeController = controller

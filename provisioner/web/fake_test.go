@@ -20,6 +20,8 @@ var moment = time.Date(2026, 3, 4, 5, 6, 7, 89, time.UTC)
 
 // fake is a daemon that does nothing but remember what it was asked.
 type fake struct {
+	web.Controller // is nil, so a test that needs another call must add it
+
 	mu      sync.Mutex
 	asked   []any    // in order
 	callers []string // of each

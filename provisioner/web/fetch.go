@@ -5,10 +5,6 @@ import (
 	"errors"
 )
 
-type inventoryFetcher interface {
-	FetchInventory(ctx context.Context) (InventoryInfo, error)
-}
-
 // FetchInventory has the daemon read its inventory, and returns the one in use afterwards. An older daemon, and one that
 // gives the caller only read access, report the inventory that they have.
 func (c *Client) FetchInventory(ctx context.Context) (InventoryInfo, error) {

@@ -38,13 +38,13 @@ func returns[T any](find func(*Server, *call) (T, error)) handler {
 }
 
 // reads makes a handler from a method of the Controller.
-func reads[T any](find func(controller, context.Context) (T, error)) handler {
+func reads[T any](find func(Controller, context.Context) (T, error)) handler {
 	return returns(func(s *Server, c *call) (T, error) { return find(s.control, c.Context()) })
 }
 
 // readsCluster makes a handler from a method of the Controller that takes the query parameter
 // cluster.
-func readsCluster[T any](find func(controller, context.Context, string) (T, error)) handler {
+func readsCluster[T any](find func(Controller, context.Context, string) (T, error)) handler {
 	return returns(func(s *Server, c *call) (T, error) { return find(s.control, c.Context(), c.URL.Query().Get("cluster")) })
 }
 
@@ -59,12 +59,12 @@ func does(act func(*Server, *call) error) handler {
 }
 
 // onCluster makes a handler from a method of the Controller that takes the cluster in the path.
-func onCluster[T any](act func(controller, context.Context, string) (T, error)) handler {
+func onCluster[T any](act func(Controller, context.Context, string) (T, error)) handler {
 	return returns(func(s *Server, c *call) (T, error) { return act(s.control, c.Context(), c.PathValue("cluster")) })
 }
 
 // plans makes a handler from a method of the Controller that plans a job.
-func plans[In request, Plan any](plan func(controller, context.Context, In) (Plan, error)) handler {
+func plans[In request, Plan any](plan func(Controller, context.Context, In) (Plan, error)) handler {
 	return accepts(func(s *Server, c *call, r In) (Plan, error) { return plan(s.control, c.Context(), r) })
 }
 

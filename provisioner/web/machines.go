@@ -9,10 +9,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
-type machineKeeper interface {
-	StoredMachines(ctx context.Context) ([]store.Machine, error)
-}
-
 // readMachines rebuilds them from the node records of an older daemon, which lack the machines that it has not installed.
 func (c *Client) readMachines(ctx context.Context, holds []store.Hold) (*machines.Known, error) {
 	all, err := get[[]store.Machine](ctx, c, "/machines", nil)

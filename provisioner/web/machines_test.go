@@ -18,6 +18,12 @@ func (adopting) StoredMachines(context.Context) ([]store.Machine, error) {
 	return []store.Machine{{ID: "m2", Cluster: "prod", Node: "node-02", Facts: identity.Facts{Serial: "S2"}, ConfiguredBy: "adoption"}}, nil
 }
 
+func (adopting) PendingRestores(context.Context) (web.PendingRestores, error) {
+	return web.PendingRestores{Unfinished: []web.UnfinishedRestore{}, Stale: []web.StaleMachine{}}, nil
+}
+
+func (adopting) Outlets(context.Context) ([]store.Outlet, error) { return nil, nil }
+
 func TestI23AClientKnowsTheAdoptedMachinesOfItsDaemon(t *testing.T) {
 	t.Parallel()
 	socket := filepath.Join(t.TempDir(), "s")

@@ -7,10 +7,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
-type outletKeeper interface {
-	Outlets(ctx context.Context) ([]store.Outlet, error)
-}
-
 // Outlets returns what is known about the outlets of power drivers. An older daemon knows none.
 func (c *Client) Outlets(ctx context.Context) ([]store.Outlet, error) {
 	outlets, err := get[[]store.Outlet](ctx, c, "/outlets", nil)

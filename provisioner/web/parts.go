@@ -1,7 +1,6 @@
 package web
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,20 +8,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/util/adapt"
 )
-
-// PartsReader is a Controller or a client that can ask the BMC of a node for the parts of its machine.
-type PartsReader interface {
-	Hardware(ctx context.Context, cluster, node string) (bmc.Parts, error)
-}
-
-var _ PartsReader = (*Client)(nil)
-
-// ReadParts returns ErrUnavailable unless from is a PartsReader.
-func ReadParts(ctx context.Context, from any, cluster, node string) (bmc.Parts, error) {
-	return adapt.Or[PartsReader](from, absent{}).Hardware(ctx, cluster, node)
-}
 
 func (s *Server) hardware(c *call) (bmc.Parts, error) {
 	return s.control.Hardware(c.Context(), c.PathValue("cluster"), c.PathValue("node"))

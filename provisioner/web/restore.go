@@ -6,20 +6,6 @@ import (
 	"time"
 )
 
-// Restorer is a Controller or a client that can restore the etcd of a cluster from a snapshot.
-type Restorer interface {
-	// PlanRestore verifies the snapshot and observes the control planes. It changes nothing.
-	PlanRestore(ctx context.Context, r RestoreRequest) (RestorePlan, error)
-	// StartRestore plans a restore again, and begins or continues it in the background.
-	StartRestore(ctx context.Context, r RestoreRequest) (RestoreInfo, error)
-	// Restores returns the newest restore of each cluster that this process has begun.
-	Restores(ctx context.Context) ([]RestoreInfo, error)
-	// AbandonRestore forgets the unfinished restore of a cluster, and touches no node.
-	AbandonRestore(ctx context.Context, cluster string) (RestoreInfo, error)
-}
-
-var _ Restorer = (*Client)(nil)
-
 // RestoreRequest contains the flags of `provision cluster restore`.
 type RestoreRequest struct {
 	Cluster string `json:"cluster"` // required
@@ -125,22 +111,22 @@ func (s *Server) startRestore(c *call, r RestoreRequest) (RestoreInfo, error) {
 // restorePlanTimeout allows for the download of a large snapshot.
 const restorePlanTimeout = 30 * time.Minute
 
-// PlanRestore implements Restorer.
+// PlanRestore calls Controller.PlanRestore.
 func (c *Client) PlanRestore(ctx context.Context, r RestoreRequest) (RestorePlan, error) {
 	return post[RestorePlan](ctx, c, restorePlanTimeout, "/restores/plans", r)
 }
 
-// StartRestore implements Restorer.
+// StartRestore calls Controller.StartRestore.
 func (c *Client) StartRestore(ctx context.Context, r RestoreRequest) (RestoreInfo, error) {
 	return post[RestoreInfo](ctx, c, restorePlanTimeout, "/restores", r)
 }
 
-// Restores implements Restorer.
+// Restores calls Controller.Restores.
 func (c *Client) Restores(ctx context.Context) ([]RestoreInfo, error) {
 	return get[[]RestoreInfo](ctx, c, "/restores", nil)
 }
 
-// AbandonRestore implements Restorer.
+// AbandonRestore calls Controller.AbandonRestore.
 func (c *Client) AbandonRestore(ctx context.Context, cluster string) (RestoreInfo, error) {
 	return post[RestoreInfo](ctx, c, planTimeout, "/restores/"+url.PathEscape(cluster)+"/abandon", nil)
 }

@@ -60,10 +60,6 @@ func (p PendingRestores) staleMembers() (members []record.StaleMember) {
 	return members
 }
 
-type restoreKeeper interface {
-	PendingRestores(ctx context.Context) (PendingRestores, error)
-}
-
 // PendingRestores returns what restores have left to do. An older daemon reports nothing, and has holds for stale machines.
 func (c *Client) PendingRestores(ctx context.Context) (PendingRestores, error) {
 	pending, err := get[PendingRestores](ctx, c, "/restores/pending", nil)

@@ -61,11 +61,6 @@ type AbandonedJob struct {
 	Restore *RestoreInfo `json:"restore,omitempty"`
 }
 
-// jobAbandoner is a Controller that can give up an open job.
-type jobAbandoner interface {
-	AbandonJob(ctx context.Context, cluster, id string) (AbandonedJob, error)
-}
-
 // Cleanup is the result of cleaning up after the jobs of a cluster.
 type Cleanup struct {
 	// Ended is the title of the withdrawn rollout that it has ended.
@@ -75,20 +70,12 @@ type Cleanup struct {
 	Cordoned []Obstacle `json:"cordoned,omitempty"`
 }
 
-// Resumer is a Controller or a client that knows how the stopped work of a cluster goes on.
-type Resumer interface {
-	// PlanResume contacts no machine, and changes nothing.
-	PlanResume(ctx context.Context, cluster string) (Resumption, error)
-	// CleanUp ends a withdrawn rollout, and uncordons the healthy nodes that provision has cordoned.
-	CleanUp(ctx context.Context, cluster string) (Cleanup, error)
-}
-
-// PlanResume implements Resumer.
+// PlanResume calls Controller.PlanResume.
 func (c *Client) PlanResume(ctx context.Context, cluster string) (Resumption, error) {
 	return get[Resumption](ctx, c, "/clusters/"+url.PathEscape(cluster)+"/resumption", nil)
 }
 
-// CleanUp implements Resumer.
+// CleanUp calls Controller.CleanUp.
 func (c *Client) CleanUp(ctx context.Context, cluster string) (Cleanup, error) {
 	return post[Cleanup](ctx, c, planTimeout, "/clusters/"+url.PathEscape(cluster)+"/cleanup", nil)
 }

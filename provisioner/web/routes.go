@@ -48,7 +48,7 @@ func daemonRoutes() []route {
 		id: "login", summary: "Create a link that signs one browser in to the dashboard. It is single-use and expires after a minute. A dashboard session cannot request one.",
 		result: "The link. It is a secret until it has been used.",
 	}, {
-		method: "POST", path: Prefix + "/inventory/fetch", role: roleAdmin, handler: reads(controller.FetchInventory), slow: true,
+		method: "POST", path: Prefix + "/inventory/fetch", role: roleAdmin, handler: reads(Controller.FetchInventory), slow: true,
 		id: "fetchInventory", summary: "Read the inventory's branch or directory now, and wait until that is done.", result: "The inventory in use afterwards.",
 	}, {
 		method: "POST", path: Prefix + "/reload", role: roleAdmin, handler: does((*Server).reload),
@@ -64,13 +64,13 @@ func daemonRoutes() []route {
 func nodeRoutes() []route {
 	ofCluster := []parameter{queryParameter("cluster", "string", "Only the nodes of this cluster.")}
 	return []route{{
-		method: "GET", path: Prefix + "/nodes", role: roleRead, handler: readsCluster(controller.Nodes), query: ofCluster,
+		method: "GET", path: Prefix + "/nodes", role: roleRead, handler: readsCluster(Controller.Nodes), query: ofCluster,
 		id: "nodes", summary: "The last known state of every node.", result: "The nodes by cluster and name.",
 	}, {
-		method: "GET", path: Prefix + "/statuses", role: roleRead, handler: readsCluster(controller.Statuses), query: ofCluster,
+		method: "GET", path: Prefix + "/statuses", role: roleRead, handler: readsCluster(Controller.Statuses), query: ofCluster,
 		id: "statuses", summary: "The current health and sync status of every node of the inventory. A stale result is Unknown.", result: "The statuses.",
 	}, {
-		method: "GET", path: Prefix + "/cluster-health", role: roleRead, handler: readsCluster(controller.ClusterHealths),
+		method: "GET", path: Prefix + "/cluster-health", role: roleRead, handler: readsCluster(Controller.ClusterHealths),
 		query: []parameter{queryParameter("cluster", "string", "Only this cluster.")},
 		id:    "clusterHealth", summary: "The verdict on every cluster that has members, with its findings, the size of etcd and the expiry of its certificates. A stale verdict is Unknown.",
 		result: "The verdicts by cluster. There are none on standby, with probes disabled, or before the first probe.",
@@ -86,13 +86,13 @@ func nodeRoutes() []route {
 		id: "hardware", summary: "Model, firmware versions, memory, disks and NICs of a node. The daemon queries its BMC, with a timeout of one minute.",
 		result: "The hardware that the BMC reported.",
 	}, {
-		method: "GET", path: Prefix + "/holds", role: roleRead, handler: reads(controller.Holds),
+		method: "GET", path: Prefix + "/holds", role: roleRead, handler: reads(Controller.Holds),
 		id: "holds", summary: "The nodes on hold.", result: "The holds.",
 	}, {
-		method: "GET", path: Prefix + "/machines", role: roleRead, handler: reads(controller.StoredMachines),
+		method: "GET", path: Prefix + "/machines", role: roleRead, handler: reads(Controller.StoredMachines),
 		id: "machines", summary: "The machines that the state knows, whatever their names in the inventory are.", result: "The machines.",
 	}, {
-		method: "GET", path: Prefix + "/outlets", role: roleRead, handler: reads(controller.Outlets),
+		method: "GET", path: Prefix + "/outlets", role: roleRead, handler: reads(Controller.Outlets),
 		id: "outlets", summary: "The outlets of power drivers that have been shown to feed a machine, or that a job has just switched on.", result: "The outlets.",
 	}, {
 		method: "POST", path: Prefix + "/nodes/{cluster}/{node}/hold", role: roleAdmin, handler: accepts((*Server).hold),
@@ -101,23 +101,23 @@ func nodeRoutes() []route {
 		method: "POST", path: Prefix + "/nodes/{cluster}/{node}/release", role: roleAdmin, handler: does((*Server).release),
 		id: "release", summary: "Release a hold.", result: "The hold was released.",
 	}, {
-		method: "GET", path: Prefix + "/inventory", role: roleRead, handler: reads(controller.Inventory),
+		method: "GET", path: Prefix + "/inventory", role: roleRead, handler: reads(Controller.Inventory),
 		id: "inventory", summary: "The generation of the inventory in use, and a newer one if it was refused.", result: "The inventory.",
 	}, {
-		method: "GET", path: Prefix + "/inventory/nodes", role: roleRead, handler: readsCluster(controller.Fleet), query: ofCluster,
+		method: "GET", path: Prefix + "/inventory/nodes", role: roleRead, handler: readsCluster(Controller.Fleet), query: ofCluster,
 		id: "fleet", summary: "The nodes of the inventory in use.", result: "The nodes.",
 	}, {
-		method: "GET", path: Prefix + "/collisions", role: roleRead, handler: reads(controller.Collisions),
+		method: "GET", path: Prefix + "/collisions", role: roleRead, handler: reads(Controller.Collisions),
 		id: "collisions", summary: "The values that several nodes share. The strongest key comes first.", result: "The values.",
 	}, {
-		method: "GET", path: Prefix + "/unknown", role: roleRead, handler: reads(controller.Unknown),
+		method: "GET", path: Prefix + "/unknown", role: roleRead, handler: reads(Controller.Unknown),
 		id: "unknown", summary: "The machines that requested a boot script and belong to no node of the inventory.", result: "The machines.",
 	}}
 }
 
 func jobRoutes() []route {
 	return []route{{
-		method: "GET", path: Prefix + "/jobs", role: roleRead, handler: readsCluster(controller.Jobs),
+		method: "GET", path: Prefix + "/jobs", role: roleRead, handler: readsCluster(Controller.Jobs),
 		id: "jobs", query: []parameter{queryParameter("cluster", "string", "Only those of this cluster.")},
 		summary: "The last 50 jobs of each cluster: installations, rollouts, removals, wipes and restores.", result: "The jobs, newest first.",
 	}, {
@@ -128,7 +128,7 @@ func jobRoutes() []route {
 
 func runRoutes() []route {
 	return []route{{
-		method: "GET", path: Prefix + "/plans", role: roleRead, handler: reads(controller.Planning),
+		method: "GET", path: Prefix + "/plans", role: roleRead, handler: reads(Controller.Planning),
 		id: "planning", summary: "The plans being computed, and their progress.", result: "The plans.",
 	}, {
 		method: "POST", path: Prefix + "/plans", role: roleAdmin, handler: accepts((*Server).plan), slow: true,
@@ -147,7 +147,7 @@ func runRoutes() []route {
 		method: "POST", path: Prefix + "/runs/{cluster}/stop", role: roleAdmin, handler: does((*Server).stop),
 		id: "stop", summary: "Stop the jobs of a cluster at a point where they can be continued, and suspend it. 404 means that none was active; the cluster is still suspended, unless it has a rollout to stop.", result: "The jobs are stopping.",
 	}, {
-		method: "GET", path: Prefix + "/history", role: roleRead, handler: readsCluster(controller.History),
+		method: "GET", path: Prefix + "/history", role: roleRead, handler: readsCluster(Controller.History),
 		id: "history", query: []parameter{queryParameter("cluster", "string", "Only those of this cluster.")},
 		summary: "The last 50 jobs of each cluster.", result: "The jobs, newest first.",
 	}, {
@@ -189,7 +189,7 @@ func upgradeRoutes() []route {
 		id: "abandonUpgrade", summary: "Abandon an unfinished rollout, and suspend the cluster. Cordoned nodes stay cordoned.", result: "The rollout in its last state.",
 		query: []parameter{queryParameter("kind", "string", "Refuse unless it is of this kind: talos, kubernetes, config or reboot.")},
 	}, {
-		method: "GET", path: Prefix + "/comparisons", role: roleRead, handler: reads(controller.Comparisons),
+		method: "GET", path: Prefix + "/comparisons", role: roleRead, handler: reads(Controller.Comparisons),
 		id: "comparisons", summary: "The drift of each cluster from the inventory at the daemon's last comparison.", result: "The differences by cluster.",
 	}, {
 		method: "POST", path: Prefix + "/comparisons/{cluster}", role: roleAdmin, handler: returns((*Server).compare), slow: true,
@@ -201,11 +201,11 @@ func upgradeRoutes() []route {
 		id:    "planCommit", summary: "Show what an unmerged commit would change in a cluster. It needs serve.git.planCommits, and changes nothing.",
 		result: "The plan, without any value of a machine config.",
 	}, {
-		method: "GET", path: Prefix + "/pending-keys", role: roleRead, handler: reads(controller.PendingKeys),
+		method: "GET", path: Prefix + "/pending-keys", role: roleRead, handler: reads(Controller.PendingKeys),
 		id: "pendingKeys", summary: "The config keys that rollouts have sent and that need the manifests, an upgrade or a reinstallation. A comparison says which are still pending.",
 		result: "The keys by installation, without values.",
 	}, {
-		method: "GET", path: Prefix + "/removals", role: roleRead, handler: reads(controller.Removals),
+		method: "GET", path: Prefix + "/removals", role: roleRead, handler: reads(Controller.Removals),
 		id: "removals", summary: "The latest node removal that this daemon started in each cluster.", result: "The removals by cluster.",
 	}, {
 		method: "POST", path: Prefix + "/removals/plans", role: roleAdmin, handler: accepts((*Server).planRemoval), slow: true,
@@ -215,44 +215,44 @@ func upgradeRoutes() []route {
 		id: "startRemoval", summary: "Start removing a node from its cluster: drain it, remove it from etcd, wipe it and power it off.",
 		result: "The removal has started.",
 	}, {
-		method: "GET", path: Prefix + "/restores", role: roleRead, handler: reads(controller.Restores),
+		method: "GET", path: Prefix + "/restores", role: roleRead, handler: reads(Controller.Restores),
 		id: "restores", summary: "The latest etcd restore that this daemon started in each cluster.", result: "The restores by cluster.",
 	}, {
-		method: "GET", path: Prefix + "/restores/pending", role: roleRead, handler: reads(controller.PendingRestores),
+		method: "GET", path: Prefix + "/restores/pending", role: roleRead, handler: reads(Controller.PendingRestores),
 		id: "pendingRestores", summary: "The unfinished etcd restores, and the machines with etcd data from before a restore.", result: "Both lists.",
 	}, {
-		method: "POST", path: Prefix + "/restores/plans", role: roleAdmin, handler: plans(controller.PlanRestore), slow: true,
+		method: "POST", path: Prefix + "/restores/plans", role: roleAdmin, handler: plans(Controller.PlanRestore), slow: true,
 		id: "planRestore", summary: "Verify a snapshot, and show what an etcd restore would do. This changes nothing.", result: "The plan.",
 	}, {
 		method: "POST", path: Prefix + "/restores", role: roleAdmin, handler: accepts((*Server).startRestore), status: http.StatusAccepted, slow: true,
 		id: "startRestore", summary: "Start or continue an etcd restore, which wipes its data on all control planes, and suspend the cluster.", result: "The restore has started.",
 	}, {
-		method: "POST", path: Prefix + "/restores/{cluster}/abandon", role: roleAdmin, handler: onCluster(controller.AbandonRestore),
+		method: "POST", path: Prefix + "/restores/{cluster}/abandon", role: roleAdmin, handler: onCluster(Controller.AbandonRestore),
 		id: "abandonRestore", summary: "Abandon an unfinished restore. No node is touched.", result: "The restore.",
 	}}
 }
 
 func suspensionRoutes() []route {
 	return []route{{
-		method: "GET", path: Prefix + "/suspensions", role: roleRead, handler: reads(controller.Suspensions),
+		method: "GET", path: Prefix + "/suspensions", role: roleRead, handler: reads(Controller.Suspensions),
 		id: "suspensions", summary: "Why automatic work on clusters is suspended.", result: "The suspensions by cluster, oldest first.",
 	}, {
 		method: "POST", path: Prefix + "/clusters/{cluster}/suspend", role: roleAdmin, handler: accepts((*Server).suspend),
 		id: "suspend", summary: "Interrupt and suspend all automatic work on a cluster.", result: "The stored suspension.",
 	}, {
-		method: "POST", path: Prefix + "/clusters/{cluster}/resume", role: roleAdmin, handler: onCluster(controller.Resume),
+		method: "POST", path: Prefix + "/clusters/{cluster}/resume", role: roleAdmin, handler: onCluster(Controller.Resume),
 		id: "resume", summary: "Lift all suspensions of a cluster.", result: "The lifted suspensions.",
 	}, {
-		method: "GET", path: Prefix + "/clusters/{cluster}/resumption", role: roleRead, handler: onCluster(controller.PlanResume),
+		method: "GET", path: Prefix + "/clusters/{cluster}/resumption", role: roleRead, handler: onCluster(Controller.PlanResume),
 		id: "resumption", summary: "The open jobs of a cluster, and how one of them goes on. Lifting the suspensions neither continues nor ends a job.", result: "The jobs, and the request that continues one.",
 	}, {
 		method: "POST", path: Prefix + "/clusters/{cluster}/abandon", role: roleAdmin, slow: true, handler: accepts((*Server).abandonJob),
 		id: "abandonJob", summary: "Give up an open job of any kind. No machine is touched, and finished steps are not undone.", result: "The job.",
 	}, {
-		method: "POST", path: Prefix + "/clusters/{cluster}/cleanup", role: roleAdmin, slow: true, handler: onCluster(controller.CleanUp),
+		method: "POST", path: Prefix + "/clusters/{cluster}/cleanup", role: roleAdmin, slow: true, handler: onCluster(Controller.CleanUp),
 		id: "cleanup", summary: "End a rollout that the inventory no longer asks for, and uncordon the healthy nodes that provision has cordoned.", result: "What was done.",
 	}, {
-		method: "GET", path: Prefix + "/conditions", role: roleRead, handler: readsCluster(controller.Conditions),
+		method: "GET", path: Prefix + "/conditions", role: roleRead, handler: readsCluster(Controller.Conditions),
 		query: []parameter{queryParameter("cluster", "string", "Only this cluster.")},
 		id:    "conditions", summary: "The condition of every cluster: the commit in use, what is running, what blocks it, and the next command.", result: "The conditions by cluster.",
 	}, {

@@ -20,7 +20,7 @@ import (
 // Server serves the API. Call New, Listen and Run, in this order. To give up after Listen, call
 // Close instead of Run.
 type Server struct {
-	control     controller
+	control     Controller
 	opts        Options
 	http        *http.Server
 	loopback    bool // TCP is served on loopback
@@ -54,7 +54,7 @@ func New(c Controller, o Options) (*Server, error) {
 		return nil, fmt.Errorf("set up the admin API: %w", err)
 	}
 	s := &Server{
-		control: adaptController(c), opts: o, streams: make(chan struct{}, o.MaxStreams), lifetime: newLifetime(nil),
+		control: c, opts: o, streams: make(chan struct{}, o.MaxStreams), lifetime: newLifetime(nil),
 		sessions: newSessions(o.SessionLife, o.SessionIdle), tickets: newTickets(), userNames: socketUsers(o.Socket),
 		logins: newLoginLimits(), guessLog: rate.Sometimes{Interval: time.Minute},
 	}

@@ -89,13 +89,7 @@ const comparisonLifetime = 35 * time.Minute
 // Stale reports whether a comparison is too old to be shown as current.
 func (c Comparison) Stale(now time.Time) bool { return now.Sub(c.Time) > comparisonLifetime }
 
-// StatusReader is a Controller or a client that knows the health and the sync status of nodes.
-type StatusReader interface {
-	// Statuses returns those of the inventory's nodes. An empty cluster means all clusters.
-	Statuses(ctx context.Context, cluster string) ([]NodeStatus, error)
-}
-
-// Statuses implements StatusReader.
+// Statuses calls Controller.Statuses.
 func (c *Client) Statuses(ctx context.Context, cluster string) ([]NodeStatus, error) {
 	return get[[]NodeStatus](ctx, c, "/statuses", ofCluster(cluster))
 }

@@ -64,16 +64,6 @@ func (s Suspension) Remedy(resume string) string {
 	return text
 }
 
-// Suspender is a Controller or a client that can suspend the automatic work on clusters.
-type Suspender interface {
-	// Suspensions returns the suspensions by cluster, the oldest first.
-	Suspensions(ctx context.Context) ([]Suspension, error)
-	// Suspend interrupts the automatic work on a cluster, and forbids more until Resume.
-	Suspend(ctx context.Context, cluster, reason string) (Suspension, error)
-	// Resume ends all suspensions of a cluster, and returns them. A cluster without any is no error.
-	Resume(ctx context.Context, cluster string) ([]Suspension, error)
-}
-
 // suspendRequest is the body of a suspension.
 type suspendRequest struct {
 	Reason string `json:"reason,omitempty"`
@@ -85,17 +75,17 @@ func (s *Server) suspend(c *call, r suspendRequest) (Suspension, error) {
 	return s.control.Suspend(c.Context(), c.PathValue("cluster"), strings.TrimSpace(r.Reason))
 }
 
-// Suspensions implements Suspender.
+// Suspensions calls Controller.Suspensions.
 func (c *Client) Suspensions(ctx context.Context) ([]Suspension, error) {
 	return get[[]Suspension](ctx, c, "/suspensions", nil)
 }
 
-// Suspend implements Suspender.
+// Suspend calls Controller.Suspend.
 func (c *Client) Suspend(ctx context.Context, cluster, reason string) (Suspension, error) {
 	return post[Suspension](ctx, c, callTimeout, "/clusters/"+url.PathEscape(cluster)+"/suspend", suspendRequest{reason})
 }
 
-// Resume implements Suspender.
+// Resume calls Controller.Resume.
 func (c *Client) Resume(ctx context.Context, cluster string) ([]Suspension, error) {
 	return post[[]Suspension](ctx, c, callTimeout, "/clusters/"+url.PathEscape(cluster)+"/resume", nil)
 }

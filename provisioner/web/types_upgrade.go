@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"time"
 
@@ -87,11 +86,6 @@ func (r UpgradeRequest) Kind() (string, error) {
 		return named[0], Invalid(fmt.Errorf("one request cannot be both the %s and the %s: omit --to or --kubernetes, and run one after the other", rollout.Of(named[0]).Noun, rollout.Of(named[1]).Noun), "")
 	}
 	return cmp.Or(named...), nil
-}
-
-// KindAbandoner is a Controller or a client that only abandons a rollout of the expected kind.
-type KindAbandoner interface {
-	AbandonKind(ctx context.Context, cluster, kind string) (UpgradeInfo, error)
 }
 
 // UpgradePlanAnswer is the plan of an upgrade and its digest.

@@ -8,18 +8,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
-// Wiper is a Controller or a client that can wipe the data disks of a node.
-type Wiper interface {
-	// PlanWipe reads the node's disks. It changes nothing.
-	PlanWipe(ctx context.Context, r WipeRequest) (WipePlan, error)
-	// StartWipe plans a wipe again, and begins it in the background.
-	StartWipe(ctx context.Context, r WipeRequest) (WipeInfo, error)
-	// Wipes returns the newest wipe of each cluster that this process has begun.
-	Wipes(ctx context.Context) ([]WipeInfo, error)
-}
-
-var _ Wiper = (*Client)(nil)
-
 // WipeRequest contains the flags of `provision wipe`.
 type WipeRequest struct {
 	Cluster string `json:"cluster"` // required
@@ -92,10 +80,10 @@ type WipeInfo struct {
 
 func wipeRoutes() []route {
 	return []route{{
-		method: "GET", path: Prefix + "/wipes", role: roleRead, handler: reads(controller.Wipes),
+		method: "GET", path: Prefix + "/wipes", role: roleRead, handler: reads(Controller.Wipes),
 		id: "wipes", summary: "The latest wipe of data disks that this daemon started in each cluster.", result: "The wipes by cluster.",
 	}, {
-		method: "POST", path: Prefix + "/wipes/plans", role: roleAdmin, handler: plans(controller.PlanWipe), slow: true,
+		method: "POST", path: Prefix + "/wipes/plans", role: roleAdmin, handler: plans(Controller.PlanWipe), slow: true,
 		id: "planWipe", summary: "Show what a wipe of a node's data disks would destroy, and all problems. This changes nothing.", result: "The plan.",
 	}, {
 		method: "POST", path: Prefix + "/wipes", role: roleAdmin, handler: accepts((*Server).startWipe), status: http.StatusAccepted, slow: true,
@@ -109,17 +97,17 @@ func (s *Server) startWipe(c *call, r WipeRequest) (WipeInfo, error) {
 	return info, err
 }
 
-// PlanWipe implements Wiper.
+// PlanWipe calls Controller.PlanWipe.
 func (c *Client) PlanWipe(ctx context.Context, r WipeRequest) (WipePlan, error) {
 	return post[WipePlan](ctx, c, planTimeout, "/wipes/plans", r)
 }
 
-// StartWipe implements Wiper.
+// StartWipe calls Controller.StartWipe.
 func (c *Client) StartWipe(ctx context.Context, r WipeRequest) (WipeInfo, error) {
 	return post[WipeInfo](ctx, c, planTimeout, "/wipes", r)
 }
 
-// Wipes implements Wiper.
+// Wipes calls Controller.Wipes.
 func (c *Client) Wipes(ctx context.Context) ([]WipeInfo, error) {
 	return get[[]WipeInfo](ctx, c, "/wipes", nil)
 }

@@ -16,10 +16,10 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Source is the daemon, or the controller of a dashboard.
+// Source is the part of the daemon that conditions are read from.
 type Source interface {
-	web.ClusterHealthReader
-	web.StatusReader
+	ClusterHealths(ctx context.Context, cluster string) ([]web.ClusterHealth, error)
+	Statuses(ctx context.Context, cluster string) ([]web.NodeStatus, error)
 	Inventory(ctx context.Context) (web.InventoryInfo, error)
 	Upgrades(ctx context.Context) ([]web.UpgradeInfo, error)
 	Jobs(ctx context.Context, cluster string) ([]web.Job, error)

@@ -1,18 +1,12 @@
 package dashboard
 
 import (
-	"context"
 	"slices"
 
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 var needBackup = needKind{groupFailed, "No backup", ""}
-
-// backupWatcher is a Controller that backs up etcd.
-type backupWatcher interface {
-	BackupStatuses(ctx context.Context) ([]web.BackupStatus, error)
-}
 
 // backup returns the status of a cluster's etcd backups, or the zero one.
 func (s *snapshot) backup(cluster string) web.BackupStatus {

@@ -2,36 +2,15 @@ package dashboard
 
 import (
 	"cmp"
-	"context"
 	"slices"
-	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/internal/cluster/condition"
 	"github.com/talos-provision/provision/internal/cluster/diagnosis"
 	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
-
-// readConditions computes the conditions for a Controller that has none of its own.
-func readConditions(ctx context.Context, c controller, records []store.Node, clusters []string, now time.Time) ([]web.Condition, error) {
-	if c.conditions != nil {
-		return c.conditions.Conditions(ctx, "")
-	}
-	return condition.Read(ctx, withRecords{c, records}, condition.Stored{}, clusters, now)
-}
-
-// withRecords keeps a snapshot from reading the records of a large fleet twice.
-type withRecords struct {
-	controller
-	records []store.Node
-}
-
-func (w withRecords) Nodes(_ context.Context, cluster string) ([]store.Node, error) {
-	return slices.DeleteFunc(slices.Clone(w.records), func(n store.Node) bool { return cluster != "" && n.Cluster != cluster }), nil
-}
 
 // clusterCondition is a condition whose commands lead to this daemon.
 type clusterCondition struct {

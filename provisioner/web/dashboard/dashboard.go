@@ -17,32 +17,51 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/adapt"
+	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Controller is the part of web.Controller that the pages need.
+// Controller is what the pages need of the daemon. web.Controller documents the methods.
 type Controller interface {
-	Nodes(ctx context.Context, cluster string) ([]store.Node, error)
+	Health(ctx context.Context) []web.Check
+	Inventory(ctx context.Context) (web.InventoryInfo, error)
+	FetchInventory(ctx context.Context) (web.InventoryInfo, error)
+	Reload(ctx context.Context) error
+	Events(ctx context.Context, after uint64, follow bool, visit func(seq uint64, e store.Event) error) error
+
 	Fleet(ctx context.Context, cluster string) ([]web.InventoryNode, error)
+	Nodes(ctx context.Context, cluster string) ([]store.Node, error)
+	Statuses(ctx context.Context, cluster string) ([]web.NodeStatus, error)
 	Detail(ctx context.Context, cluster, node string) (web.NodeDetail, error)
 	KernelLog(ctx context.Context, cluster, node string) ([]string, error)
-	Collisions(ctx context.Context) ([]web.Collision, error)
+	Hardware(ctx context.Context, cluster, node string) (bmc.Parts, error)
 	Unknown(ctx context.Context) ([]store.Unknown, error)
-	Runs(ctx context.Context) ([]web.RunInfo, error)
-	Upgrades(ctx context.Context) ([]web.UpgradeInfo, error)
-	History(ctx context.Context, cluster string) ([]store.Past, error)
-	Inventory(ctx context.Context) (web.InventoryInfo, error)
-	Health(ctx context.Context) []web.Check
+	Collisions(ctx context.Context) ([]web.Collision, error)
 	Holds(ctx context.Context) ([]store.Hold, error)
-	Events(ctx context.Context, after uint64, follow bool, visit func(seq uint64, e store.Event) error) error
 	Hold(ctx context.Context, h store.Hold) error
 	Release(ctx context.Context, cluster, node string) error
-	Stop(ctx context.Context, cluster string) error
-	StopUpgrade(ctx context.Context, cluster string) error
-	Reload(ctx context.Context) error
+
+	Conditions(ctx context.Context, cluster string) ([]web.Condition, error)
+	ClusterHealths(ctx context.Context, cluster string) ([]web.ClusterHealth, error)
+	Comparisons(ctx context.Context) ([]web.Comparison, error)
+	Compare(ctx context.Context, cluster string) (web.Comparison, error)
+	BackupStatuses(ctx context.Context) ([]web.BackupStatus, error)
+
+	Jobs(ctx context.Context, cluster string) ([]web.Job, error)
+	History(ctx context.Context, cluster string) ([]store.Past, error)
+	Runs(ctx context.Context) ([]web.RunInfo, error)
+	Upgrades(ctx context.Context) ([]web.UpgradeInfo, error)
+	StopJob(ctx context.Context, id string) error
+
+	Suspensions(ctx context.Context) ([]web.Suspension, error)
+	PlanResume(ctx context.Context, cluster string) (web.Resumption, error)
+	CleanUp(ctx context.Context, cluster string) (web.Cleanup, error)
+	Resume(ctx context.Context, cluster string) ([]web.Suspension, error)
+	StartUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error)
+	// SummarizeUpgrade is web.Controller.PlanUpgrade for a page. A plan that cannot be started is an error.
+	SummarizeUpgrade(ctx context.Context, r web.UpgradeRequest) (summary web.Rollout, digest string, err error)
 }
 
 // Viewer is the person who looks at a page.
@@ -113,7 +132,6 @@ type site struct {
 	hub       *hub
 	viewers   chan struct{} // has an element for each live page
 	mux       *http.ServeMux
-	resumer   resumer // nil if the Controller is none
 }
 
 // New returns the handler for all pages. It belongs at the root of a server. Package web decides who
@@ -132,9 +150,8 @@ func New(o Options) (http.Handler, error) {
 		return nil, fmt.Errorf("read the dashboard templates: %w", err)
 	}
 	s := &site{
-		opts: o, templates: templates, snapshots: newSnapshotCache(adaptController(o.Control), o.Now), hub: newHub(o.Control), viewers: make(chan struct{}, o.MaxViewers),
+		opts: o, templates: templates, snapshots: newSnapshotCache(o.Control, o.Now), hub: newHub(o.Control), viewers: make(chan struct{}, o.MaxViewers),
 	}
-	s.resumer = adapt.Or[resumer](o.Control, nil)
 	s.mux = s.routes()
 	s.mux.Handle("GET /static/", files)
 	return s.mux, nil

@@ -2,7 +2,6 @@ package dashboard
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"time"
 
@@ -10,11 +9,6 @@ import (
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/web"
 )
-
-// comparisonKeeper is a Controller that keeps its last comparison of each cluster with the inventory.
-type comparisonKeeper interface {
-	Comparisons(ctx context.Context) ([]web.Comparison, error)
-}
 
 // maxListed limits each list of a comparison, because a thousand nodes may differ.
 const maxListed = 20

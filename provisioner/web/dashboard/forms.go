@@ -100,7 +100,7 @@ func (s *site) stop(r *http.Request, _ Viewer) (string, error) {
 	} else if job.Kind == "" {
 		notice = "stopped"
 	}
-	return runURL(job.ID) + "?done=" + notice, web.JobsOf(s.opts.Control).StopJob(r.Context(), job.ID)
+	return runURL(job.ID) + "?done=" + notice, s.opts.Control.StopJob(r.Context(), job.ID)
 }
 
 func (s *site) reload(r *http.Request, _ Viewer) (string, error) {

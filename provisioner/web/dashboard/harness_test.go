@@ -39,13 +39,15 @@ func reader(context.Context) dashboard.Viewer { return dashboard.Viewer{Name: "r
 // serve starts a dashboard for the given daemon data. change may set other options.
 func serve(t *testing.T, data dashboardtest.Data, change func(*dashboard.Options)) *pages {
 	t.Helper()
+	control := dashboardtest.New(data)
 	o := dashboard.Options{
-		Control: dashboardtest.New(data), Version: "v1.2.3", Docs: "https://docs.example/", Viewer: admin, Now: func() time.Time { return moment },
+		Control: control, Version: "v1.2.3", Docs: "https://docs.example/", Viewer: admin, Now: func() time.Time { return moment },
 		Pace: 20 * time.Millisecond, Heartbeat: 200 * time.Millisecond,
 	}
 	if change != nil {
 		change(&o)
 	}
+	control.Now = o.Now
 	h, err := dashboard.New(o)
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +57,7 @@ func serve(t *testing.T, data dashboardtest.Data, change func(*dashboard.Options
 		server.CloseClientConnections()
 		server.Close()
 	})
-	return &pages{t: t, control: o.Control.(*dashboardtest.Control), url: server.URL}
+	return &pages{t: t, control: control, url: server.URL}
 }
 
 // ofTwelve is a fleet of twelve nodes in two clusters.

@@ -29,7 +29,7 @@ func (s *site) pastRows(r *http.Request, cluster string) ([]pastRow, error) {
 
 // findJob returns a job of any kind. Its ID is empty if the history has none.
 func (s *site) findJob(r *http.Request, id string) (web.Job, error) {
-	jobs, err := web.JobsOf(s.opts.Control).Jobs(r.Context(), "")
+	jobs, err := s.opts.Control.Jobs(r.Context(), "")
 	if i := slices.IndexFunc(jobs, func(j web.Job) bool { return j.ID == id }); i >= 0 {
 		return jobs[i], nil
 	}

@@ -96,7 +96,7 @@ func (s *site) kernelLog(r *http.Request, _ Viewer) (page, error) {
 // hardware is a page of its own without updates, because a BMC takes long to show all this.
 func (s *site) hardware(r *http.Request, _ Viewer) (page, error) {
 	cluster, node := r.PathValue("cluster"), r.PathValue("node")
-	parts, err := web.ReadParts(r.Context(), s.opts.Control, cluster, node)
+	parts, err := s.opts.Control.Hardware(r.Context(), cluster, node)
 	if err != nil {
 		return page{}, err
 	}

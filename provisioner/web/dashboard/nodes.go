@@ -116,7 +116,7 @@ func (s *site) nodes(now *snapshot, r *http.Request, v Viewer) (page, error) {
 		}
 		d.History, d.Drift, d.Backup = past, driftOf(now, d.Cluster, ""), now.backup(d.Cluster)
 		d.Condition = now.condition(d.Cluster, s.opts.Flags)
-		d.Condition.MayResume = v.MayAct && s.resumer != nil && isResumable(d.Condition.Condition)
+		d.Condition.MayResume = v.MayAct && isResumable(d.Condition.Condition)
 		d.Runs = slices.DeleteFunc(activeRuns(now), func(run runRow) bool { return run.Cluster != d.Cluster })
 		if len(d.Runs) > 0 { // they have its progress
 			d.Condition.Running = ""

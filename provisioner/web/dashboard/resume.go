@@ -12,16 +12,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// resumer is a Controller that can do what `provision resume` does for a rollout.
-type resumer interface {
-	web.Resumer
-	web.Suspender
-	web.Comparer
-	FetchInventory(ctx context.Context) (web.InventoryInfo, error)
-	SummarizeUpgrade(ctx context.Context, r web.UpgradeRequest) (summary web.Rollout, digest string, err error)
-	StartUpgrade(ctx context.Context, r web.UpgradeRequest) (web.UpgradeInfo, error)
-}
-
 // isResumable leaves the jobs that write to disks to the command line, whose plan lists what is lost.
 func isResumable(c web.Condition) bool {
 	if len(c.Blockers) == 0 {
@@ -45,23 +35,20 @@ type resumePlan struct {
 }
 
 func (s *site) planResume(ctx context.Context, name string) (p resumePlan, err error) {
-	if s.resumer == nil {
-		return p, web.NotFound("This controller cannot resume a cluster.")
-	}
 	p.Cluster = name
-	if p.Inventory, err = s.resumer.FetchInventory(ctx); err != nil {
+	if p.Inventory, err = s.opts.Control.FetchInventory(ctx); err != nil {
 		return p, err
 	}
 	if err := condition.RefuseRejected(p.Inventory); err != nil {
 		return p, err
 	}
-	if p.Resumption, err = s.resumer.PlanResume(ctx, name); err != nil {
+	if p.Resumption, err = s.opts.Control.PlanResume(ctx, name); err != nil {
 		return p, err
 	}
 	if p.Install != nil || p.Removal != nil || p.Wipe != nil || p.Restore != nil {
 		return p, web.Invalid(errors.New("the unfinished job wipes disks"), "run `"+rollout.ResumeCommand(name)+"`")
 	}
-	suspensions, err := s.resumer.Suspensions(ctx)
+	suspensions, err := s.opts.Control.Suspensions(ctx)
 	if err != nil {
 		return p, err
 	}
@@ -80,7 +67,7 @@ func (s *site) planResume(ctx context.Context, name string) (p resumePlan, err e
 	if p.Rollout == nil {
 		return p, nil
 	}
-	summary, digest, err := s.resumer.SummarizeUpgrade(ctx, *p.Rollout)
+	summary, digest, err := s.opts.Control.SummarizeUpgrade(ctx, *p.Rollout)
 	p.Rollouts, p.Rollout.Digest = []web.Rollout{summary}, digest
 	p.Digest += digest
 	return p, err
@@ -102,7 +89,7 @@ func (s *site) resumePage(r *http.Request, v Viewer) (page, error) {
 	if err != nil {
 		return page{}, err
 	}
-	compared, err := s.resumer.Compare(r.Context(), name)
+	compared, err := s.opts.Control.Compare(r.Context(), name)
 	for _, next := range compared.Rollouts {
 		isContinued := plan.Rollout != nil && plan.Rollouts[0].Kind == next.Kind
 		if next.Automatic && !isContinued {
@@ -123,13 +110,13 @@ func (s *site) resume(r *http.Request, _ Viewer) (string, error) {
 		return clusterURL(name) + "/resume?done=changed", nil
 	}
 	if plan.cleansUp() {
-		_, err = s.resumer.CleanUp(ctx, name)
+		_, err = s.opts.Control.CleanUp(ctx, name)
 	}
 	if err == nil {
-		_, err = s.resumer.Resume(ctx, name)
+		_, err = s.opts.Control.Resume(ctx, name)
 	}
 	if err == nil && plan.Rollout != nil {
-		_, err = s.resumer.StartUpgrade(ctx, *plan.Rollout)
+		_, err = s.opts.Control.StartUpgrade(ctx, *plan.Rollout)
 	}
 	return clusterURL(name) + "?done=resumed", err
 }

@@ -17,7 +17,6 @@ import (
 // stoppedControl has a stopped rollout, and notes the calls that change something.
 type stoppedControl struct {
 	*dashboardtest.Control
-	web.Resumer
 	inventory web.InventoryInfo
 	calls     []string
 }
@@ -28,10 +27,6 @@ func (c *stoppedControl) FetchInventory(context.Context) (web.InventoryInfo, err
 
 func (*stoppedControl) Compare(context.Context, string) (web.Comparison, error) {
 	return web.Comparison{}, nil
-}
-
-func (*stoppedControl) Suspend(context.Context, string, string) (web.Suspension, error) {
-	return web.Suspension{}, nil
 }
 
 func (*stoppedControl) PlanResume(_ context.Context, name string) (web.Resumption, error) {
@@ -56,8 +51,9 @@ func TestI26TheResumeButtonStartsOnlyThePlanThatItHasShown(t *testing.T) {
 	t.Parallel()
 	const path = "/clusters/k8s-prod/resume"
 	control := &stoppedControl{Control: dashboardtest.New(dashboardtest.FailedRollout(moment))}
+	control.Now = func() time.Time { return moment }
 	send := func(viewer func(context.Context) dashboard.Viewer, method, path, form string) string {
-		h, err := dashboard.New(dashboard.Options{Control: control, Viewer: viewer, Now: func() time.Time { return moment }})
+		h, err := dashboard.New(dashboard.Options{Control: control, Viewer: viewer, Now: control.Now})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -40,7 +40,7 @@ func (s *snapshot) comparison(cluster string) web.Comparison {
 
 // snapshotCache keeps the newest snapshot, so that many viewers cost no more than one.
 type snapshotCache struct {
-	control controller
+	control Controller
 	now     func() time.Time
 	lock    chan struct{} // protects the fields below; waiting for it can be interrupted
 	last    *snapshot
@@ -51,7 +51,7 @@ type snapshotCache struct {
 // freshness is how long a snapshot is used. A slow one is used for ten times as long as it took.
 const freshness = 400 * time.Millisecond
 
-func newSnapshotCache(c controller, now func() time.Time) *snapshotCache {
+func newSnapshotCache(c Controller, now func() time.Time) *snapshotCache {
 	return &snapshotCache{control: c, now: now, lock: make(chan struct{}, 1)}
 }
 
@@ -103,7 +103,7 @@ func (c *snapshotCache) forget() {
 	<-c.lock
 }
 
-func takeSnapshot(ctx context.Context, c controller, now time.Time) (*snapshot, error) {
+func takeSnapshot(ctx context.Context, c Controller, now time.Time) (*snapshot, error) {
 	s := &snapshot{time: now, health: c.Health(ctx)}
 	var (
 		fleet    []web.InventoryNode
@@ -119,7 +119,7 @@ func takeSnapshot(ctx context.Context, c controller, now time.Time) (*snapshot, 
 		func() (err error) { s.unknown, err = c.Unknown(ctx); return err },
 		func() (err error) { s.runs, err = c.Runs(ctx); return err },
 		func() (err error) { s.upgrades, err = c.Upgrades(ctx); return err },
-		func() (err error) { s.jobs, err = c.jobs.Jobs(ctx, ""); return err },
+		func() (err error) { s.jobs, err = c.Jobs(ctx, ""); return err },
 		func() (err error) { s.comparisons, err = c.Comparisons(ctx); return err },
 		func() (err error) { s.backups, err = c.BackupStatuses(ctx); return err },
 		func() (err error) { s.verdicts, err = c.ClusterHealths(ctx, ""); return err },
@@ -143,7 +143,7 @@ func takeSnapshot(ctx context.Context, c controller, now time.Time) (*snapshot, 
 		}
 	}
 	var err error
-	s.conditions, err = readConditions(ctx, c, records, s.clusters, now)
+	s.conditions, err = c.Conditions(ctx, "")
 	return s, err
 }
 

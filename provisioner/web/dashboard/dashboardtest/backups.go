@@ -8,7 +8,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// BackupStatuses is that of web.BackupKeeper.
+// BackupStatuses implements dashboard.Controller.
 func (c *Control) BackupStatuses(context.Context) ([]web.BackupStatus, error) {
 	return read(c, func(d *Data) []web.BackupStatus { return slices.Clone(d.Backups) })
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -38,6 +39,9 @@ type Data struct {
 
 // Control implements dashboard.Controller with Data. It is safe for concurrent use.
 type Control struct {
+	// Now is the clock of the conditions. It must be that of the dashboard, and must be set before the first call.
+	Now func() time.Time
+
 	mu     sync.Mutex
 	data   Data
 	news   chan struct{} // closed and replaced at every event
@@ -49,7 +53,7 @@ type Control struct {
 }
 
 // New returns a Control with data.
-func New(data Data) *Control { return &Control{data: data, news: make(chan struct{})} }
+func New(data Data) *Control { return &Control{Now: time.Now, data: data, news: make(chan struct{})} }
 
 // Change changes the data. It also adds the event, unless that has no node.
 func (c *Control) Change(change func(*Data), e store.Event) {
@@ -89,8 +93,15 @@ func read[T any](c *Control, part func(*Data) T) (T, error) {
 
 // Nodes implements dashboard.Controller, like the methods below.
 func (c *Control) Nodes(_ context.Context, cluster string) ([]store.Node, error) {
+	c.mu.Lock()
+	c.asked++
+	c.mu.Unlock()
+
+	return c.readNodes(cluster)
+}
+
+func (c *Control) readNodes(cluster string) ([]store.Node, error) {
 	return read(c, func(d *Data) []store.Node {
-		c.asked++
 		return slices.DeleteFunc(slices.Clone(d.Nodes), func(n store.Node) bool { return cluster != "" && n.Cluster != cluster })
 	})
 }
@@ -211,18 +222,6 @@ func (c *Control) Release(_ context.Context, cluster, node string) error {
 	if err == nil && !found {
 		return web.NotFound("%s/%s is not on hold", cluster, node)
 	}
-	return err
-}
-
-// Stop records that the runs of a cluster were stopped.
-func (c *Control) Stop(_ context.Context, cluster string) error {
-	_, err := read(c, func(*Data) any { c.stopped = append(c.stopped, cluster); return nil })
-	return err
-}
-
-// StopUpgrade records that the upgrade of a cluster was stopped.
-func (c *Control) StopUpgrade(_ context.Context, cluster string) error {
-	_, err := read(c, func(*Data) any { c.stopped = append(c.stopped, "upgrade of "+cluster); return nil })
 	return err
 }
 

@@ -9,12 +9,12 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Statuses implements web.StatusReader.
+// Statuses implements dashboard.Controller.
 func (c *Control) Statuses(context.Context, string) ([]web.NodeStatus, error) {
 	return read(c, func(d *Data) []web.NodeStatus { return slices.Clone(d.Statuses) })
 }
 
-// ClusterHealths implements web.ClusterHealthReader.
+// ClusterHealths implements dashboard.Controller.
 func (c *Control) ClusterHealths(context.Context, string) ([]web.ClusterHealth, error) {
 	return read(c, func(d *Data) []web.ClusterHealth { return slices.Clone(d.Verdicts) })
 }
