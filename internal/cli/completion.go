@@ -26,7 +26,7 @@ func (a *app) flagWords() map[string]cobra.CompletionFunc {
 		"selector":         a.selectorWords,
 		"order":            a.labelWords,
 		"output":           outputWords,
-		"format":           formatWords,
+		"format":           oneOf("dnsmasq", "ipxe"),
 		"until":            oneOf("maintenance", "configured", "installed", "ready"),
 		"log-level":        oneOf("debug", "info", "warn", "error"),
 		"method":           oneOf(cluster.MethodDisk, cluster.MethodPXE),
@@ -145,13 +145,6 @@ func (a *app) argumentWords(kind argumentKind) cobra.CompletionFunc {
 		}
 		return words, cobra.ShellCompDirectiveNoFileComp
 	}
-}
-
-func formatWords(c *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	if c.Name() == "render" {
-		return []string{"dnsmasq", "ipxe"}, cobra.ShellCompDirectiveNoFileComp
-	}
-	return outputWords(c, args, toComplete)
 }
 
 func oneOf(values ...string) cobra.CompletionFunc {
