@@ -154,6 +154,9 @@ func webStatus(err error) error {
 		return &statusError{exitFailed, err.Error()}
 	}
 	message := failed.Error()
+	if errors.Is(err, web.ErrOlderDaemon) {
+		message += "; this command has the version " + buildVersion()
+	}
 	if failed.Code == web.CodeBusy && len(failed.Busy) > 0 {
 		message += "; watch it with " + advice.Events.Of(failed.Busy[0].Cluster).With("--follow").Inline()
 	}

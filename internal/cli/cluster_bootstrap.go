@@ -58,9 +58,6 @@ func (a *app) clusterBootstrap(ctx context.Context, steps []string) error {
 			return err
 		}
 		plan := answer.Plan
-		if len(plan.Nodes) > 0 { // it has ignored the field, and planned an installation
-			return &statusError{exitFailed, "the daemon is too old for bootstrap steps: upgrade it"}
-		}
 		ends := a.flags.dryRun || planStatus(plan) != nil || len(stepLines(plan, install.StepRun)) == 0
 		if s.asJSON && ends {
 			return cmp.Or(s.printJSON(plan), planStatus(plan))

@@ -207,18 +207,12 @@ func (j *rotationJob) RunRollout(ctx context.Context) (progress rotate.Progress,
 		return progress, nil
 	case errors.Is(err, errInterruptedEarly): // that is only true of this rollout
 		return progress, &statusError{exitInterrupted, fmt.Sprintf("interrupted: %s has the unfinished rotation; continue it with %s", rootForReports(j.file.Path), j.again())}
-	case err == nil, pass.wasWithdrawn():
+	case err == nil, pass.ended.Withdrawn:
 		return progress, nil
 	case errors.Is(err, web.ErrBusy), errors.Is(err, web.ErrPlanChanged):
 		return progress, j.followDaemon(ctx, pass, err)
 	}
 	return progress, err
-}
-
-// wasWithdrawn reports whether the rollout has stopped because the inventory no longer asks for it. An older daemon does
-// not say so, but then it has finished a rollout that it refused to continue.
-func (j *rolloutJob) wasWithdrawn() bool {
-	return j.ended.Withdrawn || j.ended.Outcome == web.UpgradeRefused && !j.ended.Finished.IsZero() && j.planned.Withdrawn != ""
 }
 
 // followDaemon waits for the rollout of a pass that the daemon has begun by itself. It returns busy if another job is in the way.
@@ -241,7 +235,7 @@ func (j *rotationJob) followDaemon(ctx context.Context, pass *passJob, busy erro
 			return err
 		},
 	})
-	if err != nil || pass.wasWithdrawn() {
+	if err != nil || pass.ended.Withdrawn {
 		return err
 	}
 	return pass.report() // a stop or a failure also ends this command (I19)

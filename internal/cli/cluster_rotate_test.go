@@ -3,34 +3,13 @@ package cli
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/jobs/commandline"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
-
-func TestARotationTellsAWithdrawnRolloutFromARefusedOne(t *testing.T) {
-	t.Parallel()
-	withdrawn := upgrade.Plan{Withdrawn: "the patch has changed"}
-	finished := web.UpgradeInfo{Outcome: web.UpgradeRefused, Finished: time.Now()}
-	for name, tt := range map[string]struct {
-		job  rolloutJob
-		want bool
-	}{
-		"the daemon says so":               {rolloutJob{ended: web.UpgradeInfo{Outcome: web.UpgradeRefused, Withdrawn: true}}, true},
-		"an older daemon has ended it":     {rolloutJob{planned: withdrawn, ended: finished}, true},
-		"it could not be ended":            {rolloutJob{planned: withdrawn, ended: web.UpgradeInfo{Outcome: web.UpgradeRefused}}, false},
-		"it has finished with a held node": {rolloutJob{ended: finished}, false},
-	} {
-		if got := tt.job.wasWithdrawn(); got != tt.want {
-			t.Errorf("%s: withdrawn is %v", name, got)
-		}
-	}
-}
 
 func TestWhatStaysValidIncludesWhatTheHolderCanHaveRead(t *testing.T) {
 	t.Parallel()

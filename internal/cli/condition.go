@@ -47,7 +47,7 @@ func (s *session) condition(ctx context.Context, d client, cluster string) (*web
 	return &all[0], err
 }
 
-// diagnose is condition after a new probe. An older daemon, and one that this token may only read, gives its last one.
+// diagnose is condition after a new probe. A daemon that this token may only read gives its last one.
 func (s *session) diagnose(ctx context.Context, d client, cluster string) (*web.Condition, error) {
 	var (
 		c   web.Condition

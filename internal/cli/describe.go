@@ -95,7 +95,7 @@ func (s *session) withoutOutdatedAdvice(ctx context.Context, d client, detail we
 	c := *cmp.Or(detail.Condition, &web.Condition{})
 
 	if r := detail.Record; r != nil && r.Hint != "" {
-		history, _ := d.History(ctx, detail.Cluster) // an older daemon has none
+		history, _ := d.History(ctx, detail.Cluster) // it only refines a hint
 		detail.Record = new(*r)
 		detail.Record.Hint = adviseFromToday(*r, *cmp.Or(detail.Health, &web.NodeHealth{}), c, history)
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -82,7 +81,7 @@ func (s *session) reportDetached(ctx context.Context, d client, w work) error {
 	const patience = 5 * time.Second
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
-	if _, err := d.Planning(ctx); err != nil && !errors.Is(err, web.ErrNotFound) { // an older daemon lacks the route, but has answered
+	if _, err := d.Planning(ctx); err != nil {
 		return &statusError{exitInterrupted, fmt.Sprintf("detached: the daemon does not respond, so it is unknown whether %s continues. Check the daemon, and then `%s`",
 			w.name, s.flags.propose("status"))}
 	}

@@ -139,7 +139,7 @@ func (s *session) ownHost(state *store.Store, n need) (host.Options, error) {
 // socket cannot be opened, the work continues without it: the name of a folder can be too long for a
 // socket.
 func (s *session) serveGuests(ctx context.Context, own *daemon.Own) {
-	server, err := web.New(own.Guests(s.flags.cluster), web.Options{Socket: s.config.Socket(), Log: s.log})
+	server, err := web.New(own.Guests(s.flags.cluster), web.Options{Socket: s.config.Socket(), Version: buildVersion(), Log: s.log})
 	if err == nil {
 		err = server.Listen(ctx)
 	}

@@ -261,7 +261,7 @@ func (s *session) plan(ctx context.Context, d client, request web.RunRequest) (a
 func (s *session) planning(ctx context.Context, d client) string {
 	plans, err := d.Planning(ctx)
 	if err != nil {
-		return "" // an older daemon does not tell its progress, and any other error comes with the plan too
+		return "" // the error comes with the plan too
 	}
 	for _, p := range plans {
 		if p.Cluster == s.flags.cluster {

@@ -95,7 +95,7 @@ func rolloutLists(p wholePlan) []risk {
 		}
 		for i, o := range r.Obstacles {
 			label := "BLOCKED: "
-			if i < len(r.Findings) && r.Findings[i].LeavesOut { // an older daemon has no findings
+			if i < len(r.Findings) && r.Findings[i].LeavesOut {
 				label = "left out: "
 			}
 			lines = append(lines, label+o)

@@ -63,7 +63,7 @@ func planSummary(p wholePlan) string {
 
 		reboots += r.Reboots
 		minutes += r.EstimatedMinutes
-		if backlog.IsBlocked(r) || len(r.Obstacles) > len(r.Findings) { // an older daemon has no findings
+		if backlog.IsBlocked(r) {
 			blocked++
 		}
 	}

@@ -22,6 +22,7 @@ func TestI14TheSummarySaysWhatAMergeDoesAndWhatIsUnknown(t *testing.T) {
 	done, five := install.PlanNode{Action: install.ActionDone}, []string{"a", "b", "c", "d", "e"}
 	blocked := rolloutOf("config", 0, 0, "a")
 	blocked.Obstacles = []string{"no quorum"}
+	blocked.Findings = []web.Obstacle{{Text: "no quorum"}}
 	for want, p := range map[string]wholePlan{
 		"no changes": {Plan: nodes(done, install.PlanNode{Action: install.ActionSkip})},
 		"5 nodes upgrade, 5 reboots, about 30 minutes":                            {Rollouts: []web.Rollout{rolloutOf("talos", 5, 25, five...), rolloutOf("kubernetes", 0, 5, five...)}},

@@ -139,12 +139,7 @@ func (r *resumption) read(ctx context.Context, d client) error {
 		return err
 	}
 	r.before = *cmp.Or(c, &web.Condition{})
-	if r.plan, err = d.PlanResume(ctx, r.s.flags.cluster); errors.Is(err, web.ErrNotFound) { // an older daemon only lifts suspensions
-		return nil
-	}
-	if r.plan.Job == "" && !r.before.Has(web.BlockerInstallStopped) { // an older daemon also returns one that was given up
-		r.plan.Install = nil
-	}
+	r.plan, err = d.PlanResume(ctx, r.s.flags.cluster)
 	return err
 }
 
@@ -204,9 +199,6 @@ func (r *resumption) printAutomatic(ctx context.Context, d client, w io.Writer) 
 			printRollouts(w, wholePlan{Plan: install.Plan{Cluster: c.Cluster}, Rollouts: automatic})
 			say(w, "\n")
 		}
-	}
-	if errors.Is(err, web.ErrNotFound) {
-		return nil
 	}
 	return err
 }

@@ -16,7 +16,7 @@ func (r *resumption) continuesOrder() bool {
 	return p.Install != nil || p.Removal != nil || p.Wipe != nil || p.Restore != nil
 }
 
-// findOpenJob returns the zero value for an ID that an older daemon has not listed.
+// findOpenJob returns the zero value for an ID that is not listed.
 func (r *resumption) findOpenJob(id string) (found web.OpenJob) {
 	for _, j := range r.plan.Open {
 		if j.ID == id {

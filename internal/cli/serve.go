@@ -259,7 +259,7 @@ func (s *session) adminServer(d *daemon.Daemon, count *metrics.Set) (*web.Server
 		Metrics:   promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}),
 		Socket:    s.config.Socket(), Listen: listen, ListenOptional: optional, TokenFile: admin.TokenFile, ReadTokenFile: admin.ReadTokenFile,
 		CertFile: admin.CertFile, KeyFile: admin.KeyFile, ClientCAFile: admin.ClientCAFile, Admins: admin.Admins, Readers: admin.Readers,
-		Log: s.log,
+		Version: buildVersion(), Log: s.log,
 	})
 	if err != nil {
 		return nil, usageError("%v", err)

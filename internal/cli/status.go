@@ -233,7 +233,7 @@ func (s *session) readStatus(ctx context.Context, picked func(cluster, node stri
 		if err != nil {
 			return nil, err
 		}
-		if now.history, err = d.History(ctx, s.flags.cluster); err != nil { // an older daemon has none
+		if now.history, err = d.History(ctx, s.flags.cluster); err != nil {
 			s.log.Info("cannot read the history, so failed jobs are not shown", "error", err)
 		}
 		holds, err := d.Holds(ctx)

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"slices"
 	"time"
@@ -20,11 +19,7 @@ func (d client) statuses(ctx context.Context, cluster string) ([]web.NodeStatus,
 	if d.own() {
 		return nil, nil
 	}
-	statuses, err := d.remote.Statuses(ctx, cluster)
-	if errors.Is(err, web.ErrNotFound) { // the daemon is older than this command
-		return nil, nil
-	}
-	return statuses, err
+	return d.remote.Statuses(ctx, cluster)
 }
 
 // withStatuses gives each node its health and its sync status, and adds the nodes that have no state yet.

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -16,11 +15,7 @@ func (d client) verdicts(ctx context.Context, cluster string) ([]web.ClusterHeal
 	if d.own() {
 		return nil, nil
 	}
-	all, err := d.remote.ClusterHealths(ctx, cluster)
-	if errors.Is(err, web.ErrNotFound) { // the daemon is older than this command
-		return nil, nil
-	}
-	return all, err
+	return d.remote.ClusterHealths(ctx, cluster)
 }
 
 // printVerdicts prints the findings on the clusters of some nodes that printRemedies and the conditions lack. Only the condition

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -54,12 +53,9 @@ func (s *session) needToSuspend() need {
 	}}
 }
 
-// suspensions returns those of a cluster, or of all. An older daemon has none.
+// suspensions returns those of a cluster, or of all.
 func (d client) suspensions(ctx context.Context, cluster string) ([]web.Suspension, error) {
 	all, err := d.Suspensions(ctx)
-	if errors.Is(err, web.ErrNotFound) {
-		return nil, nil
-	}
 	return suspensionsOf(all, cluster), err
 }
 

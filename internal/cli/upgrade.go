@@ -185,12 +185,9 @@ func (j *rolloutJob) plan(ctx context.Context) (err error) {
 	if err == nil && r.Continue {
 		err = checkContinueFlags(j.planned, j.flags)
 	}
-	kind, _ := r.Kind() // the daemon has refused two kinds
 	switch {
 	case err != nil:
 		return err
-	case kind != "" && string(j.planned.Software) != kind: // an older daemon would upgrade Talos instead
-		return usageError("the daemon does not support this kind of rollout (%s): restart it with this version of provision", rollout.Of(kind).Noun)
 	case j.s.flags.dryRun || j.planned.Opens.IsZero() || j.awaitsWindow:
 		return nil
 	}

@@ -67,7 +67,7 @@ func (s *session) abandonUpgrade(ctx context.Context, d client, r web.UpgradeReq
 
 func (s *session) tellAbandonedRollout(info web.UpgradeInfo) error {
 	var answer any = info.Abandoned
-	if info.Abandoned == nil { // an older daemon only sends the fields that both types have
+	if info.Abandoned == nil { // it had not reached a node, so there are only the fields that both types have
 		info.Findings = nil
 		answer = info
 	}

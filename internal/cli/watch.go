@@ -103,9 +103,7 @@ func (s *session) watchedBy(ctx context.Context, remote *web.Client) (watched, e
 	if i := slices.IndexFunc(runs, func(r web.RunInfo) bool { return r.Attended }); i >= 0 {
 		w.title, w.over = "a command on "+runs[i].Cluster+", watching", func(ctx context.Context) bool { return !remote.Available(ctx) }
 	}
-	w.jobs = func(ctx context.Context) ([]web.Job, error) {
-		return remote.Jobs(ctx, s.flags.cluster)
-	}
+	w.jobs = func(ctx context.Context) ([]web.Job, error) { return remote.Jobs(ctx, s.flags.cluster) }
 	jobs, err := w.jobs(ctx)
 	for _, j := range jobs {
 		w.former[j.ID] = j.Outcome != store.PastRunning

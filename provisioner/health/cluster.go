@@ -148,7 +148,7 @@ func OpenWith(name string, nodes []inventory.Node, source machineconfig.Source, 
 	admin := talos.Admin{Access: access}
 	running.admin = admin
 	running.observer = &observation.Observer{
-		Fleet: observation.NewFleet(nodes), Known: machines.Told(nil, nil), Probe: talos.Prober{}.Probe,
+		Fleet: observation.NewFleet(nodes), Known: machines.New(nil, nil), Probe: talos.Prober{}.Probe,
 		Admin: func(inventory.Node) observation.Admin { return admin }, Config: configs,
 	}
 	return running, nil

@@ -190,7 +190,7 @@ func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, 
 		entry := PlanNode{Reinstall: true}.approved(approval.Machine{}, false)
 		entry.Node = n.Name
 		n.run.Approved = &approval.Plan{Machines: []approval.Machine{entry}, Etcd: &approval.EtcdBootstrap{}}
-		n.run.observer = c.env.observer(machines.Told(nil, nil))
+		n.run.observer = c.env.observer(machines.New(nil, nil))
 		n.config, n.admin, n.goal = config, adaptAdmin(s), UntilReady
 		n.BMC.Address = "10.9.9.9"
 		n.record.Since, n.record.SeenInMaintenance = time.Now(), true

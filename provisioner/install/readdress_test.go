@@ -27,7 +27,7 @@ func TestANodeWhoseLeaseIsAnotherServersIsWarnedOfInThePlan(t *testing.T) {
 		pl := &planner{env: newEnvironment(Options{Leases: tt.leases})}
 		plan := Plan{Nodes: []PlanNode{{Action: ActionInstall, Until: UntilReady, node: inventory.Node{Name: "node-1", IP: tt.ip}}}}
 
-		pl.judgeAddresses(t.Context(), &plan, machines.Told(nil, nil))
+		pl.judgeAddresses(t.Context(), &plan, machines.New(nil, nil))
 
 		if got := plan.Nodes[0].Warnings; (len(got) == 1) != tt.warns {
 			t.Errorf("%s: the warnings are %q", name, got)

@@ -115,7 +115,7 @@ func (b *Batch) currentObserver(ctx context.Context) (*observation.Observer, err
 	defer cancel()
 	known, err := b.opts.Known(limited)
 	if err != nil {
-		known = machines.Told(nil, nil)
+		known = machines.New(nil, nil)
 	}
 	b.observer = &observation.Observer{
 		Fleet: b.fleet, Known: known, Probe: talos.Prober{}.Probe,

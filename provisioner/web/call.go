@@ -87,8 +87,10 @@ func (s *Server) handle(rt route, w *response, c *call) error {
 	control := http.NewResponseController(w)
 	timeout := s.timeout(rt)
 	_ = control.SetWriteDeadline(time.Now().Add(timeout + s.opts.StreamTimeout)) // connections of package net support deadlines
-	if err := s.admit(rt, c); err != nil {
-		return err
+	refusal := s.admit(rt, c)
+	s.tellRevision(header, c.caller)
+	if refusal != nil {
+		return refusal
 	}
 	ctx := withCaller(c.Context(), c.caller)
 	if rt.endless {

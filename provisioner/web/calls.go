@@ -116,8 +116,10 @@ func (c *Client) Holds(ctx context.Context) ([]store.Hold, error) {
 	return get[[]store.Hold](ctx, c, "/holds", nil)
 }
 
-// Machines returns the machines of the state.
+// Machines returns the machines of the state. It also asks an older daemon, so that `provision bmc` respects its holds.
 func (c *Client) Machines(ctx context.Context) (*machines.Known, error) {
+	c = c.acceptingOlder()
+
 	holds, err := c.Holds(ctx)
 	if err != nil {
 		return nil, err
@@ -134,7 +136,8 @@ func (c *Client) Machines(ctx context.Context) (*machines.Known, error) {
 	if err != nil {
 		return nil, err
 	}
-	known, err := c.readMachines(ctx, holds)
+	all, err := get[[]store.Machine](ctx, c, "/machines", nil)
+	known := machines.New(all, holds)
 	return known.WithStale(pending.staleMembers()).WithOutlets(outlets).WithFallbacks(fallbacks), err
 }
 
@@ -148,9 +151,10 @@ func (c *Client) Release(ctx context.Context, cluster, node string) error {
 	return c.do(ctx, nodePath(cluster, node)+"/release")
 }
 
-// Inventory returns which generation of the inventory is in use.
+// Inventory returns which generation of the inventory is in use. It also asks an older daemon, so that a command that
+// works alone still notices a stale clone.
 func (c *Client) Inventory(ctx context.Context) (InventoryInfo, error) {
-	return get[InventoryInfo](ctx, c, "/inventory", nil)
+	return get[InventoryInfo](ctx, c.acceptingOlder(), "/inventory", nil)
 }
 
 // Login makes a link that signs one browser in to the dashboard, once. role is read or admin.
@@ -215,7 +219,7 @@ func (c *Client) Ready(ctx context.Context) (Health, error) { return c.health(ct
 func (c *Client) health(ctx context.Context, path string) (h Health, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	response, err := c.send(ctx, http.MethodGet, path, nil, "")
+	response, err := c.acceptingOlder().send(ctx, http.MethodGet, path, nil, "")
 	if err != nil {
 		return h, err
 	}
@@ -234,7 +238,7 @@ func (c *Client) health(ctx context.Context, path string) (h Health, err error) 
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	response, err := c.send(ctx, http.MethodGet, Prefix+"/backup", nil, "")
+	response, err := c.acceptingOlder().send(ctx, http.MethodGet, Prefix+"/backup", nil, "")
 	if err != nil {
 		return err
 	}

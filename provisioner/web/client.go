@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/talos-provision/provision/internal/util/sudo"
@@ -22,6 +23,9 @@ type Client struct {
 	http     *http.Client
 	token    string
 	pace     pace
+	// isCurrent is set once the daemon has shown a revision that suffices. The copy of acceptingOlder shares it.
+	isCurrent    *atomic.Bool
+	acceptsOlder bool
 }
 
 const (
@@ -44,7 +48,7 @@ func NewClient(e Endpoint) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("set up the connection to the daemon: %w", err)
 	}
-	c := &Client{endpoint: e, pace: defaultPace, http: &http.Client{
+	c := &Client{endpoint: e, pace: defaultPace, isCurrent: new(atomic.Bool), http: &http.Client{
 		Transport: transport,
 		// A redirect could send the token to another server.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -64,7 +68,7 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 func (c *Client) Available(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, availableTimeout)
 	defer cancel()
-	response, err := c.send(ctx, http.MethodGet, "/healthz", nil, "")
+	response, err := c.acceptingOlder().send(ctx, http.MethodGet, "/healthz", nil, "")
 	if err != nil {
 		return false
 	}
@@ -93,6 +97,10 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, acc
 	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, c.unreachable(ctx, err)
+	}
+	if err := c.checkRevision(response); err != nil {
+		_ = response.Body.Close()
+		return nil, err
 	}
 	return response, nil
 }
@@ -136,6 +144,11 @@ func (c *Client) ask(ctx context.Context, timeout time.Duration, method, path st
 		var err error
 		if raw, err = json.Marshal(body); err != nil {
 			return fmt.Errorf("write the request: %w", err)
+		}
+	}
+	if method == http.MethodPost {
+		if err := c.requireCurrent(ctx); err != nil {
+			return err
 		}
 	}
 	response, err := c.send(ctx, method, path, raw, "")

@@ -3,7 +3,6 @@ package web
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/url"
 	"slices"
 	"time"
@@ -67,7 +66,7 @@ type Blocker struct {
 	// Command is that of Step. It is empty if only work by hand helps.
 	Command string `json:"command,omitempty"`
 
-	// Cause is stable, and finer than Code. An older daemon sends neither it nor the following fields.
+	// Cause is stable, and finer than Code.
 	Cause diagnosis.Cause `json:"cause,omitempty"`
 	// Summary is the cause in one short line, and Detail the raw error. Message has both.
 	Summary string `json:"summary,omitempty"`
@@ -153,22 +152,9 @@ func (s Suspension) Blocker() Blocker {
 	return b
 }
 
-// Conditions calls Controller.Conditions. Of an older daemon, it returns only the suspensions.
+// Conditions calls Controller.Conditions.
 func (c *Client) Conditions(ctx context.Context, cluster string) ([]Condition, error) {
-	all, err := get[[]Condition](ctx, c, "/conditions", ofCluster(cluster))
-	if !errors.Is(err, ErrNotFound) {
-		return all, err
-	}
-	suspensions, err := c.Suspensions(ctx)
-	for _, s := range suspensions {
-		if b := s.Blocker(); cluster == "" || s.Cluster == cluster {
-			all = append(all, Condition{Cluster: s.Cluster, Status: ConditionSuspended, Since: s.Since, Blockers: []Blocker{b}, Next: b.Command})
-		}
-	}
-	if errors.Is(err, ErrNotFound) {
-		err = nil
-	}
-	return all, err
+	return get[[]Condition](ctx, c, "/conditions", ofCluster(cluster))
 }
 
 func (s *Server) diagnose(c *call) (Condition, error) {

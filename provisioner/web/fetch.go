@@ -5,11 +5,11 @@ import (
 	"errors"
 )
 
-// FetchInventory has the daemon read its inventory, and returns the one in use afterwards. An older daemon, and one that
-// gives the caller only read access, report the inventory that they have.
+// FetchInventory has the daemon read its inventory, and returns the one in use afterwards. A caller with only read
+// access gets the inventory that the daemon has.
 func (c *Client) FetchInventory(ctx context.Context) (InventoryInfo, error) {
 	info, err := post[InventoryInfo](ctx, c, planTimeout, "/inventory/fetch", nil)
-	if errors.Is(err, ErrNotFound) || errors.Is(err, ErrForbidden) {
+	if errors.Is(err, ErrForbidden) {
 		return c.Inventory(ctx)
 	}
 	return info, err

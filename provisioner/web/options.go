@@ -36,6 +36,8 @@ type Options struct {
 	InsecureLoopback bool
 	// Hosts are further names of the API on loopback, such as the name of a proxy on this host.
 	Hosts []string
+	// Version is that of the program. A newer client names it when it refuses this daemon.
+	Version string
 	// Metrics is served at /metrics to callers who may read the API. It may be nil.
 	Metrics http.Handler
 	// Dashboard serves every path except /api/, /metrics, /healthz, /readyz and /debug/. It may be

@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -60,11 +59,7 @@ func (p PendingRestores) staleMembers() (members []record.StaleMember) {
 	return members
 }
 
-// PendingRestores returns what restores have left to do. An older daemon reports nothing, and has holds for stale machines.
+// PendingRestores returns what restores have left to do.
 func (c *Client) PendingRestores(ctx context.Context) (PendingRestores, error) {
-	pending, err := get[PendingRestores](ctx, c, "/restores/pending", nil)
-	if errors.Is(err, ErrNotFound) {
-		return PendingRestores{}, nil
-	}
-	return pending, err
+	return get[PendingRestores](ctx, c, "/restores/pending", nil)
 }

@@ -72,6 +72,9 @@ func TestAnotherServerIsNotTakenForADaemon(t *testing.T) {
 			other := &http.Server{ReadHeaderTimeout: patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Location", "http://127.77.77.77:1/")
 				w.Header().Set("Content-Type", test.kind)
+				if test.kind == "application/x-ndjson" { // these are a daemon's garbled answers
+					w.Header().Set("Provision-Revision", "1000")
+				}
 				w.WriteHeader(test.status)
 				_, _ = io.WriteString(w, test.answer)
 			})}

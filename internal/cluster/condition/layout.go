@@ -75,10 +75,6 @@ func Arrange(c web.Condition) []Section {
 }
 
 func arrangeBlocker(b web.Blocker, label string) Section {
-	if b.Step.Code == "" { // it is from an older daemon
-		b.Step = advice.RunLine(b.Command).Noting(b.Hint)
-	}
-
 	s := Section{Blocker: b, Title: cmp.Or(b.Summary, b.Message), Facts: b.Evidence, Raw: b.Detail}
 	if len(s.Facts) == 0 && b.Detail != "" || b.Cause == diagnosis.RolloutFailed && b.Detail != "" {
 		s.Facts = append([]string{b.Detail}, b.Evidence...)

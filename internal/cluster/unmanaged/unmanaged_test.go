@@ -36,7 +36,7 @@ type scene struct {
 
 func newScene() *scene {
 	s := &scene{Survey: Survey{
-		Cluster: "prod", Known: machines.Told(nil, nil),
+		Cluster: "prod", Known: machines.New(nil, nil),
 		Objects: []kubernetes.Node{{Name: "cp", Ready: true}, {Name: "n2", Addresses: []string{address}, SystemUUID: uuid, Ready: true}},
 		Etcd: verdict.Etcd{
 			Members: []talos.Member{{ID: 1, Hostname: "cp"}},
@@ -74,7 +74,7 @@ func (s *scene) joinEtcd() {
 }
 
 func (s *scene) record(facts identity.Facts) {
-	s.Known = machines.Told([]store.Node{{Cluster: "prod", Name: "n2", Machine: "m2", Facts: facts}}, nil)
+	s.Known = machines.New([]store.Machine{{ID: "m2", Cluster: "prod", Node: "n2", Facts: facts}}, nil)
 }
 
 func loadBrokenNode(t *testing.T) inventory.Node {

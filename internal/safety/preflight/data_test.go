@@ -133,9 +133,9 @@ func (s scene) observe(t *testing.T) *observation.Machine {
 	}
 
 	m := &observation.Machine{Node: n, At: time.Now(), Role: observation.Worker, BMC: bmc.Identity{PowerState: bmc.On}, SystemDisk: systemDisk, Volumes: volumes}
-	m.Known = machines.Told(nil, nil).Find(n, n.Facts())
+	m.Known = machines.New(nil, nil).Find(n, n.Facts())
 	if s.known {
-		m.Known = machines.Told([]store.Node{{Machine: "m1", Cluster: n.Cluster, Name: n.Name, Facts: n.Facts(), ConfiguredBy: "run"}}, nil).Find(n, n.Facts())
+		m.Known = machines.New([]store.Machine{{ID: "m1", Cluster: n.Cluster, Node: n.Name, Facts: n.Facts(), ConfiguredBy: "run"}}, nil).Find(n, n.Facts())
 		m.Known.Layout = m.Layout()
 	}
 

@@ -27,7 +27,7 @@ func TestI3ANodeIDPermitsNoNetworkBootAndNoBMCAction(t *testing.T) {
 	n := inventory.Node{Cluster: "a", Name: "node-1", IP: "10.0.0.1", NodeID: "abc", Install: true}
 	for _, state := range []talos.State{talos.Unreachable, talos.Maintenance, talos.Configured} {
 		o := &observation.Observer{
-			Fleet: observation.NewFleet([]inventory.Node{n}), Known: machines.Told(nil, nil),
+			Fleet: observation.NewFleet([]inventory.Node{n}), Known: machines.New(nil, nil),
 			Probe:  func(context.Context, string) talos.Observation { return talos.Observation{State: state} },
 			Admin:  func(inventory.Node) observation.Admin { return withNodeID{} },
 			Config: func(inventory.Node) (machineconfig.Config, bool) { return machineconfig.Config{}, false },

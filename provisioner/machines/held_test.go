@@ -2,7 +2,6 @@ package machines_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
@@ -10,16 +9,21 @@ import (
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
-// I11: the holds that another process reports are enough to find a held machine by its BMC, its
-// board and its name. They must not match the other boards of its chassis.
-func TestI11HoldsThatAreToldAreFound(t *testing.T) {
+// I11: a held machine is found by its BMC, its board and its name. Its hold must not
+// match the other boards of its chassis.
+func TestI11AHoldIsFoundOnlyOnItsOwnMachine(t *testing.T) {
 	t.Parallel()
 	board := func(serial string) identity.Facts { return identity.Facts{Serial: "CHS1", BoardSerial: serial} }
 	at := func(cluster, name, address string) inventory.Node {
 		return inventory.Node{Cluster: cluster, Name: name, BMC: inventory.BMC{Address: address}}
 	}
-	known := machines.Told(
-		[]store.Node{{Cluster: "c", Name: "worked", Machine: "m1", Facts: board("BRD1")}, {Cluster: "c", Name: "free", Machine: "m2", Facts: board("BRD2")}},
+	known := machines.New(
+		[]store.Machine{
+			{ID: "m1", Cluster: "c", Node: "worked", Facts: board("BRD1"), BMC: at("", "", "10.0.0.1").BMC.Key()},
+			{ID: "m2", Cluster: "c", Node: "free", Facts: board("BRD2")},
+			{ID: "m3", Cluster: "c", Node: "new", BMC: at("", "", "10.0.0.3").BMC.Key()},
+			{ID: store.Hold{Cluster: "c", Node: "named"}.MachineID(), Cluster: "c", Node: "named"},
+		},
 		[]store.Hold{
 			{Cluster: "c", Node: "worked", Reason: "fans", Machine: "m1", BMC: at("", "", "10.0.0.1").BMC.Key()},
 			{Cluster: "c", Node: "new", Reason: "disks", Machine: "m3", BMC: at("", "", "10.0.0.3").BMC.Key()},
@@ -44,26 +48,6 @@ func TestI11HoldsThatAreToldAreFound(t *testing.T) {
 		}
 		if got != tc.want {
 			t.Errorf("%s: held for %q, want %q", tc.what, got, tc.want)
-		}
-	}
-}
-
-func TestI14AnInterruptedRemovalIsNotTakenForAFinishedOne(t *testing.T) {
-	t.Parallel()
-	hold := store.Hold{Cluster: "lab", Node: "n1", Machine: "m1", Removed: true, Since: time.Unix(1000, 0)}
-	for name, tt := range map[string]struct {
-		record  store.Node
-		removed bool
-	}{
-		"finished":                     {store.Node{Name: "n2", Machine: "m2", State: "Ready"}, true},
-		"finished, then not installed": {store.Node{Name: "n1", Machine: "m1", State: "Held", Since: time.Unix(2000, 0)}, true},
-		"interrupted":                  {store.Node{Name: "n1", Machine: "m1", State: "Ready", Since: time.Unix(500, 0)}, false},
-		"interrupted, only upgraded":   {store.Node{Name: "n1", State: "Upgraded", Since: time.Unix(500, 0)}, false},
-	} {
-		tt.record.Cluster = "lab"
-		found := machines.Told([]store.Node{tt.record}, []store.Hold{hold}).Find(node("n1", ""), nobody)
-		if found.Hold == nil || found.Removed.IsZero() == tt.removed {
-			t.Errorf("%s: removed at %v, with the hold %v", name, found.Removed, found.Hold)
 		}
 	}
 }
