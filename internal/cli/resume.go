@@ -13,7 +13,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/install"
@@ -256,7 +255,7 @@ func (r *resumption) awaitCleanup(ctx context.Context, d client) (done web.Clean
 	for {
 		s.meanwhile(func() string { return "checking the nodes of " + s.flags.cluster }, func() { done, err = d.CleanUp(ctx, s.flags.cluster) })
 
-		trial, isInTryMode := errors.AsType[*rolloutapi.TryModeError](err)
+		trial, isInTryMode := errors.AsType[*upgrade.TryModeError](err)
 		if !isInTryMode {
 			return done, err
 		}

@@ -64,7 +64,7 @@ func (sg *serviceGuards) survey(ctx context.Context, m *observation.Machine) (g 
 	}
 	short, err := workloadGuard{n}.findShortages(ctx, g, cluster)
 	s.Findings = append(s.Findings, short...)
-	if now := guard.NewStorage(cluster, g.Custom).Read(ctx).Without(n.run.approval().Degraded); len(now.Faults) > 0 {
+	if now := guard.NewStorage(cluster, g.Custom.ListChecks()).Read(ctx).Without(n.run.approval().Degraded); len(now.Faults) > 0 {
 		s.Findings = append(s.Findings, upgrade.Find(upgrade.CodeStorageDegraded, "", "%s", now.DescribeFaults()))
 		s.Missing = now.CountMissing()
 	}

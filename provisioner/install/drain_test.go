@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/jobs/reinstall"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/observation"
@@ -68,6 +69,8 @@ func (g *guardedLab) call(what deed, node string) error {
 	g.w.noteAbout(what, g.w.machines[slices.IndexFunc(g.w.machines, func(m *machine) bool { return m.name == "a/"+node })])
 	return nil
 }
+
+func (*guardedLab) Workloads() workloads.API { return nil }
 
 func (g *guardedLab) Cordon(_ context.Context, node, _, _ string) (bool, error) {
 	return true, g.call(didCordon, node)

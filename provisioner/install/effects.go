@@ -2,7 +2,6 @@ package install
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -10,12 +9,10 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/pending"
 	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/internal/jobs/bootstrap"
-	"github.com/talos-provision/provision/internal/util/adapt"
 	kube "github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade/components"
 )
 
 // This file follows the table of effects for a correction, as a rollout does for a running node (I21).
@@ -114,12 +111,8 @@ func (ms *manifestSync) apply(ctx context.Context, host string) (changes []strin
 		return nil, err
 	}
 
-	api := adapt.Or[components.ManifestSyncer](target.API, nil)
-	if api == nil {
-		return nil, errors.ErrUnsupported
-	}
-
-	err = api.SyncManifests(ctx, objects, kube.SyncOptions{NoPrune: true}, func(line string) { changes = append(changes, line) })
+	tell := func(line string) { changes = append(changes, line) }
+	err = target.API.SyncManifests(ctx, objects, kube.SyncOptions{NoPrune: true}, tell)
 
 	return changes, err
 }

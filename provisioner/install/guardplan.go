@@ -100,7 +100,7 @@ func (p *Plan) survey(ctx context.Context, g reinstall.Guards, approved approval
 	}
 	standings, err := cluster.Survey(ctx, asked...)
 	noteDowntime(ctx, cluster, standings)
-	p.noteStorage(ctx, guard.NewStorage(cluster, g.Custom), approved.Degraded, standings)
+	p.noteStorage(ctx, guard.NewStorage(cluster, g.Custom.ListChecks()), approved.Degraded, standings)
 	for i, s := range standings {
 		byName[asked[i].Node.Name] = s
 	}

@@ -94,6 +94,8 @@ func (g *guardedLab) Look(context.Context, []string) []upgrade.Checked {
 	return []upgrade.Checked{checked}
 }
 
+func (*guardedLab) ListChecks() maintenance.Checks { return nil }
+
 func (*guardedLab) Around(string) []string { return []string{"noout"} }
 
 func (g *guardedLab) Before(_ context.Context, _, node string) error { return g.step("+" + node) }

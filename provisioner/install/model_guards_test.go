@@ -143,6 +143,8 @@ type worldCheck struct {
 	cluster string
 }
 
+func (worldCheck) ListChecks() maintenance.Checks { return nil }
+
 func (worldCheck) Around(string) []string { return nil }
 
 func (c worldCheck) Look(context.Context, []string) []upgrade.Checked {

@@ -101,6 +101,10 @@ func (s *stepsSim) Ready(context.Context) error {
 	return nil
 }
 
+func (*stepsSim) SyncManifests(context.Context, []map[string]any, kube.SyncOptions, func(string)) error {
+	return errors.ErrUnsupported
+}
+
 func (s *stepsSim) Conflicts(context.Context, []kube.Manifest, kube.InstallOptions) ([]kube.Conflict, error) {
 	return s.conflicts, nil
 }

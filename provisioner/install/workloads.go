@@ -41,7 +41,7 @@ func (w workloadGuard) forget(gone record.DrainedNode) error {
 // recordBaseline keeps the counts of an earlier attempt, whose drain may have lowered them.
 func (w workloadGuard) recordBaseline(ctx context.Context, object guard.Node) error {
 	n := w.n
-	if object.IgnoresWorkloads || workloads.Of(object.API) == nil || n.goal != UntilReady {
+	if object.IgnoresWorkloads || object.API.Workloads() == nil || n.goal != UntilReady {
 		return nil
 	}
 	drained, err := w.listDrained()
@@ -61,7 +61,7 @@ func (w workloadGuard) recordBaseline(ctx context.Context, object guard.Node) er
 // findShortages names the workloads that an ended reinstallation of another node has left short. A node that has not come
 // back at all only counts for maxUnavailable.
 func (w workloadGuard) findShortages(ctx context.Context, g reinstall.Guards, cluster reinstall.Cluster) ([]upgrade.Finding, error) {
-	api := workloads.Of(cluster)
+	api := cluster.Workloads()
 	if api == nil || g.NoWorkloadWait {
 		return nil, nil
 	}
@@ -127,7 +127,7 @@ func (w workloadGuard) awaitStorage(ctx context.Context, g reinstall.Guards) err
 	wait := guard.Wait{Since: time.Now(), Poll: g.Timeouts.Poll, Tell: n.tell}
 	wait.OthersAway = func() bool { return n.run.away.has(isReinstalling) }
 	wait.Look = func(ctx context.Context) ([]guard.Obstacle, error) {
-		now := guard.NewStorage(cluster, g.Custom).Read(ctx).Without(n.run.approval().Degraded)
+		now := guard.NewStorage(cluster, g.Custom.ListChecks()).Read(ctx).Without(n.run.approval().Degraded)
 		if faults = now.DescribeFaults(); len(now.Faults) == 0 {
 			return nil, nil
 		}
@@ -147,11 +147,13 @@ func (w workloadGuard) awaitPods(ctx context.Context, g reinstall.Guards, before
 	var api workloads.API
 	err := guard.Retry(ctx, time.Now().Add(g.Timeouts.Gate), g.Timeouts.Poll, func() error {
 		cluster, err := g.Connect(ctx, false)
-		api = workloads.Of(cluster)
-		if err == nil && api == nil {
+		if err != nil {
+			return err
+		}
+		if api = cluster.Workloads(); api == nil {
 			return &guard.WorkloadError{Problem: "its workloads cannot be read", Hint: "check the Kubernetes API"}
 		}
-		return err
+		return nil
 	})
 	if err != nil {
 		return err

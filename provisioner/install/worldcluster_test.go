@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/podprobe"
+	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -139,9 +140,7 @@ func (k kubernetes) Nodes(context.Context) (nodes []upgrade.KubernetesNode, err 
 	return nodes, nil
 }
 
-func (kubernetes) Budgets(context.Context) (map[string][]string, error) {
-	return map[string][]string{}, nil
-}
+func (kubernetes) Workloads() workloads.API                           { return nil }
 func (kubernetes) Attached(context.Context, string) ([]string, error) { return nil, nil }
 func (kubernetes) DeleteNode(context.Context, string) error           { return nil }
 

@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -219,6 +220,10 @@ func (a stepsAPI) Ready(context.Context) error {
 		return errSilent
 	}
 	return nil
+}
+
+func (stepsAPI) SyncManifests(context.Context, []map[string]any, kube.SyncOptions, func(string)) error {
+	return errors.ErrUnsupported
 }
 
 func (stepsAPI) Conflicts(context.Context, []kube.Manifest, kube.InstallOptions) ([]kube.Conflict, error) {

@@ -37,13 +37,7 @@ func (u Upgrader) Nodes(ctx context.Context) ([]guard.KubernetesNode, error) {
 	return found, nil
 }
 
-// Budgets implements upgrade.Kubernetes.
-func (u Upgrader) Budgets(ctx context.Context) (map[string][]string, error) {
-	all, _, err := u.CheckDrains(ctx)
-	return all, err
-}
-
-// CheckDrains implements upgrade.DrainChecker.
+// CheckDrains implements upgrade.Kubernetes.
 func (u Upgrader) CheckDrains(ctx context.Context) (all, unevictable map[string][]string, err error) {
 	blockers, err := u.Cluster.DrainChecks(ctx, u.Options)
 	all, unevictable = map[string][]string{}, map[string][]string{}

@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -10,7 +9,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -29,7 +27,7 @@ func (r *Runner) checkBootConfigs(ctx context.Context, plan *Plan) {
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 			defer cancel()
-			for _, f := range checkBootConfig(ctx, r.talos, *n) {
+			for _, f := range checkBootConfig(ctx, r.o.Talos, *n) {
 				if f.Blocks != ScopeNote {
 					f.Blocks = ScopeRun // the other nodes have the same patches, and the cluster must not stay half upgraded
 				}
@@ -42,12 +40,9 @@ func (r *Runner) checkBootConfigs(ctx context.Context, plan *Plan) {
 }
 
 // checkBootConfig reports each fault once, with the first stop that has it.
-func checkBootConfig(ctx context.Context, reader rolloutapi.ConfigReader, n PlanNode) []Finding {
+func checkBootConfig(ctx context.Context, reader Talos, n PlanNode) []Finding {
 	stored, err := reader.BootConfig(ctx, n.Host)
-	switch {
-	case errors.Is(err, errors.ErrUnsupported):
-		return nil
-	case err != nil:
+	if err != nil {
 		return []Finding{Find(CodeDetailsUnknown, n.Node, "its machine config cannot be checked for the new Talos: %v", err)}
 	}
 	if found := checkDowngradedConfig(stored, n); found != nil {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -43,7 +42,7 @@ func noteNewWarnings(stored machineconfig.Config, n PlanNode) (notes []Finding) 
 var firstWithNTS = Version{Major: 1, Minor: 14}
 
 // noteNTS is a note, because only the node could try the port.
-func noteNTS(reader rolloutapi.ConfigReader, stored machineconfig.Config, n PlanNode) []Finding {
+func noteNTS(reader Talos, stored machineconfig.Config, n PlanNode) []Finding {
 	crosses := n.Version.compareMinor(firstWithNTS) < 0 && n.Stops[len(n.Stops)-1].compareMinor(firstWithNTS) >= 0
 	hasDefault := slices.Equal(n.machine.Details.TimeServers, []string{constants.DefaultNTPServer})
 

@@ -13,7 +13,7 @@ import (
 // This file keeps the record of each node's last boot, which a recovery and the next installer go by.
 
 func (n *node) findBoot(ctx context.Context) (record.LastBoot, error) {
-	boot, err := n.r.boots.FindBoot(ctx, n.record.Node)
+	boot, err := n.r.o.Store.FindBoot(ctx, n.record.Node)
 	if err != nil {
 		return boot, &lifecycle.StoreError{Err: err}
 	}
@@ -29,7 +29,7 @@ func (n *node) changeBoot(ctx context.Context, change func(*record.LastBoot)) er
 
 	change(&boot)
 
-	if err := n.r.boots.NoteBoot(context.WithoutCancel(ctx), n.record.Node, boot); err != nil {
+	if err := n.r.o.Store.NoteBoot(context.WithoutCancel(ctx), n.record.Node, boot); err != nil {
 		return &lifecycle.StoreError{Err: err}
 	}
 

@@ -13,7 +13,7 @@ import (
 func (n *node) readCauses(ctx context.Context, host string) string {
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
 	defer cancel()
-	causes, _ := n.r.talos.FailureCauses(ctx, host)             // the failure is reported without them
+	causes, _ := n.r.o.Talos.FailureCauses(ctx, host)           // the failure is reported without them
 	ctx, cancel = context.WithTimeout(ctx, n.r.o.Timeouts.Poll) // the API server may be what has failed, and the rollback is waiting
 	defer cancel()
 	status, _ := n.readNodeStatus(ctx)
@@ -41,7 +41,7 @@ func (r *Runner) quoteRedacted(ctx context.Context, host, message string) string
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
-	redacted, err := r.talos.Redact(ctx, host, message)
+	redacted, err := r.o.Talos.Redact(ctx, host, message)
 	if err != nil {
 		return ""
 	}

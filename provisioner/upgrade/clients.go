@@ -4,14 +4,19 @@ import (
 	"context"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
+	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/safety/guard"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
-// Talos is the Talos API of all nodes. Each call opens its own connection, straight to the node. talos.Admin
-// implements it. A caller that confirms machines needs another Admin for each host. The errors are those of
-// package talos.
+// Talos is the Talos API of all nodes. Each call opens its own connection, straight to the node. The errors are those
+// of package talos.
 type Talos interface {
 	EtcdAPI
 	// Inspect returns what a node reports about itself. Its Err says why something is missing.
@@ -24,7 +29,36 @@ type Talos interface {
 	Pull(ctx context.Context, host, image string, progress func(string)) error
 	// Upgrade passes on the lines, and calls the check of the request, in the goroutine of the caller.
 	Upgrade(ctx context.Context, host string, request talos.UpgradeRequest) error
+	// AwaitUpgradeFailure tells why an upgrade of the legacy API has failed.
+	AwaitUpgradeFailure(ctx context.Context, host string) ([]string, error)
 	Reboot(ctx context.Context, host string, mode talos.RebootMode) error
+	EtcdDefragment(ctx context.Context, host string) error
+	EtcdDisarm(ctx context.Context, host string) error
+
+	// BootConfig returns the config that the node stores for its next boot.
+	BootConfig(ctx context.Context, host string) (machineconfig.Config, error)
+	// WantedConfig returns the node in the inventory, and its config there. That is empty if it is unknown.
+	WantedConfig(host string) (inventory.Node, machineconfig.Config)
+	// InventoryFolder returns the name of the folder in which the paths of findings begin.
+	InventoryFolder() string
+	// Effects returns what a node has made of its config.
+	Effects(ctx context.Context, host string) (talos.Effects, error)
+	// Components tells which images of Kubernetes a node runs.
+	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
+	// Manifests lists the objects of a control plane's manifests.
+	Manifests(ctx context.Context, host string) ([]map[string]any, error)
+	HoldsVIP(ctx context.Context, host string) (bool, error)
+
+	// SandboxImage returns the image that a node needs for every pod.
+	SandboxImage(ctx context.Context, host string) (string, error)
+	// ProbeRegistries and ProbeResolver make a node use its registries and its resolver.
+	ProbeRegistries(ctx context.Context, host string, timeout time.Duration) (map[string]error, error)
+	ProbeResolver(ctx context.Context, host string, timeout time.Duration) error
+
+	// FailureCauses and Redact hide the values of the config that is active at the time of the call, so they must be
+	// called before a rollback (I9).
+	FailureCauses(ctx context.Context, host string) ([]string, error)
+	Redact(ctx context.Context, host, message string) (string, error)
 }
 
 // Kubernetes is the Kubernetes API of the cluster.
@@ -33,9 +67,9 @@ type Kubernetes interface {
 	Version(ctx context.Context) (string, error)
 	// Nodes returns all Node objects.
 	Nodes(ctx context.Context) ([]KubernetesNode, error)
-	// Budgets returns the pods of each node that cannot be evicted now, with the reason: a PodDisruptionBudget
-	// forbids it, or the pod has no controller.
-	Budgets(ctx context.Context) (map[string][]string, error)
+	// CheckDrains returns the pods of each node that cannot be evicted now, with the reason: a PodDisruptionBudget
+	// forbids it, or the pod has no controller. unevictable has those of them for which a drain is refused.
+	CheckDrains(ctx context.Context) (all, unevictable map[string][]string, err error)
 	// Cordon makes a node unschedulable, and marks the cordon as ours with the run and the reason. If somebody
 	// else cordoned the node, it changes nothing and returns false. A second call only changes run and reason.
 	Cordon(ctx context.Context, node, run, reason string) (ours bool, err error)
@@ -46,21 +80,17 @@ type Kubernetes interface {
 	Attached(ctx context.Context, node string) ([]string, error)
 	// Uncordon removes our mark and the cordon. It changes nothing on a node without our mark.
 	Uncordon(ctx context.Context, node string) error
-}
+	// Workloads returns nil if the workloads cannot be read.
+	Workloads() workloads.API
 
-// DrainChecker is a Kubernetes that can tell disruption budgets from what a drain can never overcome.
-type DrainChecker interface {
-	// CheckDrains returns what Budgets returns, and those of the pods for which a drain is refused.
-	CheckDrains(ctx context.Context) (all, unevictable map[string][]string, err error)
-}
-
-// CheckDrains asks any Kubernetes like a DrainChecker.
-func CheckDrains(ctx context.Context, k Kubernetes) (all, unevictable map[string][]string, err error) {
-	if checker, ok := k.(DrainChecker); ok {
-		return checker.CheckDrains(ctx)
-	}
-	all, err = k.Budgets(ctx)
-	return all, nil, err
+	// ProbeKubelet makes the API server call a kubelet, as it does for `kubectl logs`.
+	ProbeKubelet(ctx context.Context, node string) error
+	// RunProbePod returns a *podprobe.Error unless a new pod starts on the node. For one that does, it joins
+	// podprobe.ErrUnreachable, a podprobe.LookupError and podprobe.PathErrors, as far as they apply.
+	RunProbePod(ctx context.Context, probe podprobe.Pod) error
+	NodeStatus(ctx context.Context, node string) (podprobe.NodeStatus, error)
+	// MirrorPods says why each mirror pod of a node is not ready, by the "namespace/name" of its static pod.
+	MirrorPods(ctx context.Context, node string) (map[string]string, error)
 }
 
 // ErrVolumesHidden is returned if the user of the kubeconfig may drain nodes, but not see their volumes.
@@ -76,6 +106,10 @@ type BMC interface {
 	PowerState(ctx context.Context, node string) (string, error)
 	// PowerCycle switches the machine off and on again.
 	PowerCycle(ctx context.Context, node string) error
+	// Examine tells what the machine is doing.
+	Examine(ctx context.Context, node string, q bmcreport.Query) (bmcreport.Reading, error)
+	// CanBootOver reports whether the node could be recovered from the network.
+	CanBootOver(node string) bool
 }
 
 // ErrLocked is returned by a Locker if another controller upgrades the cluster.
@@ -101,4 +135,15 @@ type Store interface {
 	Record(ctx context.Context, record Record, event store.Event) error
 	// Tell writes an event alone.
 	Tell(ctx context.Context, event store.Event) error
+	// ReplaceRecords writes records without an event.
+	ReplaceRecords(ctx context.Context, records []Record) error
+	// IsReinstalled reports whether a node was installed anew after its record was written.
+	IsReinstalled(ctx context.Context, record Record) (bool, error)
+
+	// InstallOrders returns the last order to install for each host. Unlike a Record, an order outlasts its run.
+	InstallOrders(ctx context.Context) (map[string]record.InstallOrder, error)
+	NoteInstallOrder(ctx context.Context, order record.InstallOrder) error
+	// FindBoot returns the last boot of a node. It outlasts a run, and follows the machine.
+	FindBoot(ctx context.Context, node string) (record.LastBoot, error)
+	NoteBoot(ctx context.Context, node string, boot record.LastBoot) error
 }

@@ -19,9 +19,9 @@ type drainChecks struct {
 	unevictable map[string][]string
 }
 
-// newDrainChecks returns nil for a client that can only read all pods.
+// newDrainChecks returns nil if the workloads cannot be read.
 func newDrainChecks(k Kubernetes) *drainChecks {
-	if api := workloads.Of(k); api != nil {
+	if api := k.Workloads(); api != nil {
 		return &drainChecks{api: api}
 	}
 	return nil
@@ -30,12 +30,12 @@ func newDrainChecks(k Kubernetes) *drainChecks {
 // read is CheckDrains. Only its first result has the budgets, which are notes for people.
 func (d *drainChecks) read(ctx context.Context, k Kubernetes) (all, unevictable map[string][]string, err error) {
 	if d == nil {
-		return CheckDrains(ctx, k)
+		return k.CheckDrains(ctx)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.unevictable == nil {
-		all, unevictable, err = CheckDrains(ctx, k)
+		all, unevictable, err = k.CheckDrains(ctx)
 		if err == nil {
 			d.unevictable = map[string][]string{}
 			maps.Copy(d.unevictable, unevictable)

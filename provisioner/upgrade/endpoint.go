@@ -12,7 +12,7 @@ import (
 func (r *Runner) findVIP(ctx context.Context, s Survey) {
 	for i := range s.Machines {
 		if m := &s.Machines[i]; m.Running.Role == ControlPlane && len(m.Drift.Keys) > 0 {
-			holds, err := r.talos.HoldsVIP(ctx, m.Host)
+			holds, err := r.o.Talos.HoldsVIP(ctx, m.Host)
 			m.holdsVIP = holds && err == nil
 		}
 	}

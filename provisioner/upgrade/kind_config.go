@@ -12,7 +12,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/internal/config/scheduling"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -71,7 +70,16 @@ type Configs interface {
 	Send(ctx context.Context, r Record, mode talos.ApplyMode, undoAfter time.Duration) error
 	// Move makes the clients ask a node at another address.
 	Move(node, host string)
+	// Remember is called before a trial, and returns the digest of the active config.
+	Remember(ctx context.Context, r Record) (string, error)
+	// Restore returns nil when the node runs that config again. The timer is then stopped.
+	Restore(ctx context.Context, r Record, host string) error
+	// ListKeptKeys returns the keys of a trial that only a reboot takes back.
+	ListKeptKeys(node string) []string
 }
+
+// ComponentMTU is the component of the task that sets an MTU back before it leaves the machine config.
+const ComponentMTU = "MTU"
 
 // The components of a change of the config, in their order. What can undo itself is tried first, so that a mistake in
 // the network never waits in a staged config.
@@ -153,7 +161,7 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 // resetMTUFirst leaves the other changes of the node to a further task.
 func (r *Record) resetMTUFirst() {
 	r.Disruption = DisruptionTrial
-	r.Component = rolloutapi.ComponentMTU
+	r.Component = ComponentMTU
 	r.More = true
 	r.NewHost = ""
 }

@@ -101,7 +101,7 @@ func (n *node) explainManifestFault(ctx context.Context, f *failure) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
 	defer cancel()
-	fault.ReadLastError(ctx, n.r.talos, n.record.Host)
+	fault.ReadLastError(ctx, n.r.o.Talos, n.record.Host)
 	f.err = fmt.Errorf("%w%s", f.err, fault.Quote())
 	switch {
 	case n.record.Config == "": // an upgrade of Kubernetes has no way back

@@ -18,7 +18,7 @@ func (k configChange) checkScheduling(ctx context.Context, s Survey) []Finding {
 		}
 	}
 
-	api := workloads.Of(k.r.o.Kubernetes)
+	api := k.r.o.Kubernetes.Workloads()
 	if len(changes) == 0 || api == nil {
 		return nil
 	}

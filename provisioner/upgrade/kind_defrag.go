@@ -69,7 +69,7 @@ func (k defragmentation) Plan(_ context.Context, s Survey) (Plan, []Task, error)
 
 // Apply may be repeated, because a second defragmentation only takes time.
 func (k defragmentation) Apply(ctx context.Context, w *Work) error {
-	if err := k.r.talos.EtcdDefragment(ctx, w.Record().Host); err != nil {
+	if err := k.r.o.Talos.EtcdDefragment(ctx, w.Record().Host); err != nil {
 		return cmp.Or(ctx.Err(), Failure(VerdictDefrag, "%w", err))
 	}
 	return nil
@@ -106,7 +106,7 @@ func (n *node) disarm(ctx context.Context) (full bool, _ error) {
 			return nil
 		}
 		full, disarmed = false, true
-		return n.r.talos.EtcdDisarm(ctx, n.record.Host)
+		return n.r.o.Talos.EtcdDisarm(ctx, n.record.Host)
 	})
 	switch {
 	case err != nil:

@@ -18,7 +18,7 @@ import (
 
 // manifestObjects names the objects in the manifests of the node. known is false if it does not tell.
 func (n *node) manifestObjects(ctx context.Context, host string) (names []string, known bool) {
-	objects, err := n.r.talos.Manifests(ctx, host)
+	objects, err := n.r.o.Talos.Manifests(ctx, host)
 	for _, fields := range objects {
 		object := unstructured.Unstructured{Object: fields}
 		names = append(names, object.GetKind()+" "+strings.TrimPrefix(object.GetNamespace()+"/"+object.GetName(), "/"))
@@ -26,18 +26,9 @@ func (n *node) manifestObjects(ctx context.Context, host string) (names []string
 	return names, err == nil || errors.As(err, new(*talos.MissingManifestsError))
 }
 
-// keptKeyLister is a Configs that knows which keys of a trial only a reboot takes back.
-type keptKeyLister interface {
-	ListKeptKeys(node string) []string
-}
-
 // describeKeptSettings reads the node back after its rollback. It returns a sentence about what the kernel has kept, or "".
 func (n *node) describeKeptSettings(ctx context.Context, host string) string {
-	var kept []string
-
-	if lister, knows := n.r.o.Configs.(keptKeyLister); knows {
-		kept = lister.ListKeptKeys(n.record.Node)
-	}
+	kept := n.r.o.Configs.ListKeptKeys(n.record.Node)
 
 	for _, key := range n.r.o.Configs.Drift(ctx, n.record.Node, host, n.record.Target.String()).Pending {
 		if key.Effect == machineconfig.EffectReboot {

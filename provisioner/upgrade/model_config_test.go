@@ -108,6 +108,13 @@ func (c configs) Send(ctx context.Context, r upgrade.Record, mode talos.ApplyMod
 
 func (configs) Move(string, string) {}
 
+// Remember keeps nothing, so that only the timer ends a trial.
+func (configs) Remember(_ context.Context, r upgrade.Record) (string, error) { return r.Previous, nil }
+
+func (configs) Restore(context.Context, upgrade.Record, string) error { return errors.ErrUnsupported }
+
+func (configs) ListKeptKeys(string) []string { return nil }
+
 func configRunner(w *world, o upgrade.Options) (*upgrade.Runner, error) {
 	if o.Software, o.Target = upgrade.SoftwareConfig, (upgrade.Version{}); o.Configs == nil {
 		o.Configs = configsOf(w, "new/new")

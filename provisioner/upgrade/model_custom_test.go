@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -28,6 +29,8 @@ func (w *world) withHabits(o *upgrade.Options) *habits {
 	o.Custom = w.habits
 	return w.habits
 }
+
+func (*habits) ListChecks() maintenance.Checks { return nil }
 
 func (h *habits) Look(ctx context.Context, nodes []string) []upgrade.Checked {
 	ceph := upgrade.Checked{Check: "ceph", Patience: patience}

@@ -3,6 +3,7 @@ package upgrade_test
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -67,7 +68,13 @@ func (p parts) StaticPods(ctx context.Context, node string) (pods map[string]kub
 
 func (parts) Deprecated(context.Context) ([]kubernetes.DeprecatedKind, error) { return nil, nil }
 
-func (p parts) ApplyManifests(ctx context.Context, _ []map[string]any, tell func(string)) error {
+func (parts) MoveVIP(context.Context, string) error { return errors.ErrUnsupported }
+
+// SyncManifests does nothing unless it may apply and prune.
+func (p parts) SyncManifests(ctx context.Context, _ []map[string]any, o kubernetes.SyncOptions, tell func(string)) error {
+	if o != (kubernetes.SyncOptions{}) {
+		return nil
+	}
 	return p.do(ctx, "ApplyManifests", "", func() error {
 		tell("DaemonSet kube-proxy is brought up to date")
 		p.manifests++

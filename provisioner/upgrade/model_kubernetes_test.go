@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -39,7 +40,7 @@ func (k kube) Nodes(ctx context.Context) (nodes []upgrade.KubernetesNode, err er
 	return nodes, err
 }
 
-func (k kube) Budgets(ctx context.Context) (budgets map[string][]string, err error) {
+func (k kube) CheckDrains(ctx context.Context) (budgets, unevictable map[string][]string, err error) {
 	err = k.do(ctx, "Budgets", "", func() error {
 		budgets = map[string][]string{}
 		for _, b := range k.boxes {
@@ -47,8 +48,10 @@ func (k kube) Budgets(ctx context.Context) (budgets map[string][]string, err err
 		}
 		return nil
 	})
-	return budgets, err
+	return budgets, nil, err
 }
+
+func (kube) Workloads() workloads.API { return nil }
 
 func (k kube) box(node string) *box { return k.boxes[strings.TrimPrefix(node, "k-")] }
 

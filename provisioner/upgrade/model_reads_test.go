@@ -4,28 +4,18 @@ import (
 	"context"
 	"strings"
 	"sync"
-	"testing"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/cluster/podprobe"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
-	"github.com/talos-provision/provision/internal/testutil/adapttest"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // The calls of this file only read. A node of the model has no VIP, no static pod of its own, and a network that works.
 // The tests of these have fakes that replace the methods.
-
-func TestTheModelNeedsNoFallback(t *testing.T) {
-	t.Parallel()
-	adapttest.CheckWhole[rolloutapi.Talos](t, new(world))
-	adapttest.CheckWhole[rolloutapi.Kubernetes](t, kube{})
-}
 
 // reachable fails for a node that is down. It is no step of a history, so that the points of a kill stay few.
 func (w *world) reachable(host string) (err error) {
@@ -78,10 +68,6 @@ func (*world) InventoryFolder() string { return "nodes" }
 func (kube) ProbeKubelet(context.Context, string) error { return nil }
 
 func (kube) MirrorPods(context.Context, string) (map[string]string, error) { return nil, nil }
-
-func (k rackKube) CheckDrains(ctx context.Context) (all, unevictable map[string][]string, err error) {
-	return upgrade.CheckDrains(ctx, k.kube)
-}
 
 func (rackTalos) Endpoints() []string { return nil }
 

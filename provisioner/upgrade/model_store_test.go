@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -35,6 +36,12 @@ func (w *world) PowerCycle(ctx context.Context, node string) error {
 		return nil
 	})
 }
+
+func (*world) Examine(context.Context, string, bmcreport.Query) (bmcreport.Reading, error) {
+	return bmcreport.Reading{}, nil
+}
+
+func (*world) CanBootOver(string) bool { return true }
 
 // Lock and the rest of upgrade.Store.
 func (w *world) Lock(ctx context.Context, _, holder string) (func(context.Context) error, error) {
@@ -114,7 +121,28 @@ func (w *world) NoteInstallOrder(ctx context.Context, order record.InstallOrder)
 	})
 }
 
-// options are those of a run over the world.
+func (w *world) ReplaceRecords(ctx context.Context, records []upgrade.Record) error {
+	for _, r := range records {
+		err := w.do(ctx, "ReplaceRecords", r.Node, func() error {
+			w.records[r.Node] = r
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (*world) IsReinstalled(context.Context, upgrade.Record) (bool, error) { return false, nil }
+
+func (*world) FindBoot(context.Context, string) (record.LastBoot, error) {
+	return record.LastBoot{}, nil
+}
+
+func (*world) NoteBoot(context.Context, string, record.LastBoot) error { return nil }
+
+// options are those of a run over the world. The judge of its histories knows no preemption.
 func (w *world) options(target string) upgrade.Options {
 	version, err := upgrade.ParseVersion(target)
 	if err != nil {
@@ -122,7 +150,7 @@ func (w *world) options(target string) upgrade.Options {
 	}
 	return upgrade.Options{
 		Cluster: "prod", Target: version, Members: w.members, Talos: w, Kubernetes: kube{w}, BMC: w, Store: w,
-		RunID: "run-1", Holder: "test",
+		RunID: "run-1", Holder: "test", NoPreemption: true,
 	}
 }
 

@@ -54,8 +54,6 @@ const (
 	swapped          fault = "another machine takes its address"
 )
 
-var _ upgrade.Talos = talos.Admin{}
-
 // box is the model of a node.
 type box struct {
 	upgrade.Member

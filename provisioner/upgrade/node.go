@@ -7,7 +7,6 @@ import (
 	"time"
 
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -91,10 +90,10 @@ func (n *node) Fail(ctx context.Context, err error) error {
 		r.State, r.Step, r.Message = Failed, "", string(f.verdict)
 		r.Verdict = f.verdict
 		r.Error = f.err.Error()
-		r.Reverted = errors.Is(f.err, rolloutapi.ErrReverted)
+		r.Reverted = errors.Is(f.err, ErrReverted)
 		r.Hint = f.chooseHint(*r).For(advice.Subject{Cluster: r.Cluster, Node: r.Node, Host: r.Host}) + r.repairHint()
 	})
-	if failed != nil || !n.record.Cordoned || n.r.o.Kubernetes == nil {
+	if failed != nil || !n.record.Cordoned || n.r.o.NoDrain {
 		return failed
 	}
 	// The Node object gets the reason for people who look there. The record has it in any case.

@@ -22,7 +22,7 @@ func (n *node) followLegacyUpgrade(ctx context.Context) (note func() error, stop
 	var work sync.WaitGroup
 	if host := n.record.Host; n.record.API == Legacy {
 		work.Go(func() {
-			if lines, err := n.r.talos.AwaitUpgradeFailure(following, host); err == nil {
+			if lines, err := n.r.o.Talos.AwaitUpgradeFailure(following, host); err == nil {
 				failed <- lines
 			}
 		})

@@ -84,6 +84,8 @@ type Options struct {
 	Automatic bool
 	// Continue resumes the unfinished run.
 	Continue bool
+	// NoPreemption keeps a config change from going before a stopped rollout of another kind.
+	NoPreemption bool
 
 	// MaxRaftLag is how many entries an etcd member may be behind. The default is 1000.
 	MaxRaftLag uint64
@@ -153,6 +155,8 @@ type Timeouts struct {
 
 const defaultParallel = 16
 
+var errNoDrain = errors.New("--no-drain does not use the Kubernetes API")
+
 func (t Timeouts) orDefaults() Timeouts {
 	t.Gate = cmp.Or(t.Gate, 10*time.Minute)
 	t.Pull = cmp.Or(t.Pull, 15*time.Minute)
@@ -193,6 +197,9 @@ func (o Options) orDefaults() Options {
 	o.MaxRaftLag = cmp.Or(o.MaxRaftLag, verdict.MaxRaftLag)
 	o.Parallel = cmp.Or(o.Parallel, defaultParallel)
 	o.Timeouts = o.Timeouts.orDefaults()
+	if o.Kubernetes == nil {
+		o.Kubernetes = NoKubernetes(errNoDrain)
+	}
 	if o.Custom == nil {
 		o.Custom = noCustom{}
 	}

@@ -15,14 +15,6 @@ type OtherRun struct {
 	Records []Record `json:"records,omitempty"`
 }
 
-// recordEditor is a Store in which the records of a stopped run can be brought up to date.
-type recordEditor interface {
-	// ReplaceRecords stores records without an event.
-	ReplaceRecords(ctx context.Context, records []Record) error
-	// IsReinstalled reports whether a node was installed anew after its record was written.
-	IsReinstalled(ctx context.Context, record Record) (bool, error)
-}
-
 // preempted returns the stopped run that this one has gone before, or nil.
 func (r Run) preempted() *OtherRun {
 	if r.Other == nil || !r.Other.Run.Finished.IsZero() {
@@ -34,7 +26,7 @@ func (r Run) preempted() *OtherRun {
 // preempt returns an unfinished run with its records if this rollout may go before it, and otherwise nil.
 func (r *Runner) preempt(ctx context.Context, stopped Run) (*OtherRun, error) {
 	isConfigChange := r.o.Software.kind().Configures && r.o.Rotation == nil
-	if !isConfigChange || r.o.Continue || stopped.Software == r.o.Software || r.editor == nil {
+	if !isConfigChange || r.o.Continue || r.o.NoPreemption || stopped.Software == r.o.Software {
 		return nil, nil
 	}
 
@@ -80,7 +72,7 @@ func (r *Runner) isPreempted(n Record) bool { return r.preempts != nil && n.Run 
 // storeRun saves a run. One that has ended gives its place back to the run that it has preempted.
 func (r *Runner) storeRun(ctx context.Context, run Run) error {
 	stopped := run.preempted()
-	if stopped == nil || run.Finished.IsZero() || r.editor == nil {
+	if stopped == nil || run.Finished.IsZero() {
 		return r.o.Store.SaveRun(ctx, run)
 	}
 
@@ -94,7 +86,7 @@ func (r *Runner) storeRun(ctx context.Context, run Run) error {
 			restored = append(restored, n.after(records[i]))
 		}
 	}
-	if err := r.editor.ReplaceRecords(ctx, restored); err != nil {
+	if err := r.o.Store.ReplaceRecords(ctx, restored); err != nil {
 		return err
 	}
 

@@ -1,7 +1,6 @@
 package upgrade_test
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -10,29 +9,11 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// editableStore is the store of the model, with the calls of the product's own.
-type editableStore struct{ *world }
-
-func (s editableStore) ReplaceRecords(ctx context.Context, records []upgrade.Record) error {
-	for _, r := range records {
-		err := s.do(ctx, "ReplaceRecords", r.Node, func() error {
-			s.records[r.Node] = r
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (editableStore) IsReinstalled(context.Context, upgrade.Record) (bool, error) { return false, nil }
-
 // failRollout lets an upgrade fail, and returns the options that continue it and those of a config change.
 func failRollout(w *world, config string) (continued, change upgrade.Options) {
 	w.t.Helper()
 	continued = w.options("v1.13.9")
-	continued.Store = editableStore{w}
+	continued.NoPreemption = false
 	change = continued
 	if _, err := w.upgrade(continued); !errors.Is(err, upgrade.ErrFailed) {
 		w.t.Fatalf("the upgrade ended with %v", err)
@@ -152,7 +133,7 @@ func TestI13NoConfigChangePreemptsARolloutWhoseNodeMayStillReboot(t *testing.T) 
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 3, 0, "v1.13.4")
 			o := w.options("v1.13.9")
-			o.Store = editableStore{w}
+			o.NoPreemption = false
 			w.onRecord = func(r upgrade.Record) {
 				if r.State == state && w.killAt == 0 {
 					w.killAt = w.calls + 1

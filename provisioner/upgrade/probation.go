@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -63,7 +62,7 @@ func (n *node) probation(ctx context.Context, host string) error {
 		case failure != nil, late:
 			return cmp.Or(failure, errWave)
 		case problem != "" && n.r.isReverted(ctx, n.record):
-			return fmt.Errorf("cluster %s: %w: %w", n.r.o.Cluster, ErrWithdrawn, rolloutapi.ErrReverted)
+			return fmt.Errorf("cluster %s: %w: %w", n.r.o.Cluster, ErrWithdrawn, ErrReverted)
 		}
 		if err := n.announceWait(ctx, problem, p.deadline); err != nil {
 			return err

@@ -89,7 +89,7 @@ func (n *node) findLookupImage(ctx context.Context, host string) (string, error)
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
 	defer cancel()
-	components, err := n.r.talos.Components(ctx, host)
+	components, err := n.r.o.Talos.Components(ctx, host)
 	p.lookupImage = components[talos.Kubelet].Image
 	if p.lookupImage == "" {
 		return "", cmp.Or(err, errors.ErrUnsupported)
@@ -123,13 +123,13 @@ func (n *node) startProbePod(ctx context.Context, host string, pod podprobe.Pod)
 func (r *Runner) readSandboxImage(ctx context.Context, host string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
-	return r.talos.SandboxImage(ctx, host)
+	return r.o.Talos.SandboxImage(ctx, host)
 }
 
 func (r *Runner) runProbePod(ctx context.Context, host string, pod podprobe.Pod) error {
 	const looksPerPoll = 10 // a pod starts within seconds
 	pod.Poll = r.o.Timeouts.Poll / looksPerPoll
-	err := r.kubernetes.RunProbePod(ctx, pod)
+	err := r.o.Kubernetes.RunProbePod(ctx, pod)
 	if failed, is := errors.AsType[*podprobe.Error](err); is {
 		return errors.New(failed.Problem + r.quoteRedacted(ctx, host, failed.Message))
 	}
@@ -144,7 +144,7 @@ func (r *Runner) planProbePod(ctx context.Context, plan Plan) []Finding {
 	var err error
 	switch first := plan.tasks[0].Record; {
 	case r.o.NoDrain:
-		err = errors.New("--no-drain does not use the Kubernetes API")
+		err = errNoDrain
 	case r.o.NoProbePod:
 		err = errors.New("upgrade.noProbePod is set")
 	default:
@@ -167,7 +167,7 @@ func (n *node) readNodeStatus(ctx context.Context) (podprobe.NodeStatus, error) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
 	defer cancel()
-	return n.r.kubernetes.NodeStatus(ctx, n.probes.object)
+	return n.r.o.Kubernetes.NodeStatus(ctx, n.probes.object)
 }
 
 func (n *node) checkEvictions(ctx context.Context) error {

@@ -184,7 +184,7 @@ func (n *node) runProbe(ctx context.Context, host, kind string) []probeResult {
 }
 
 func (n *node) pullFromRegistries(ctx context.Context, host string) (results []probeResult) {
-	pulls, err := n.r.talos.ProbeRegistries(ctx, host, n.probes.timeout)
+	pulls, err := n.r.o.Talos.ProbeRegistries(ctx, host, n.probes.timeout)
 	if err != nil {
 		return []probeResult{{probePull + "any registry", err}}
 	}
@@ -199,7 +199,7 @@ func (n *node) resolveName(ctx context.Context, host string) error {
 	if !n.probes.hasPassed(probeResolve) && !n.probes.uses(machineconfig.ObserveResolver) {
 		timeout = n.r.o.Timeouts.Call / 3 // a site without a name server waits this long for every node
 	}
-	return n.r.talos.ProbeResolver(ctx, host, timeout)
+	return n.r.o.Talos.ProbeResolver(ctx, host, timeout)
 }
 
 func (n *node) callKubelet(ctx context.Context) error {
@@ -208,7 +208,7 @@ func (n *node) callKubelet(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
 	defer cancel()
-	return n.r.kubernetes.ProbeKubelet(ctx, n.probes.object)
+	return n.r.o.Kubernetes.ProbeKubelet(ctx, n.probes.object)
 }
 
 // findLoss returns the first probe that passed before the change and fails now, or the zero value.

@@ -180,7 +180,7 @@ var errPortClosed = errors.New("this host cannot connect: open the port with a N
 func (n *node) probePorts(ctx context.Context, host string) []probeResult {
 	const timeout = 4 * time.Second // TCP repeats a lost SYN after one second, and after three
 
-	api := workloads.Of(n.r.o.Kubernetes)
+	api := n.r.o.Kubernetes.Workloads()
 	if api == nil || n.probes.object == "" {
 		return nil
 	}

@@ -10,8 +10,8 @@ import (
 func (r *Runner) splitReinstalled(ctx context.Context, run Run, records []Record) (current, outdated []Record, err error) {
 	for _, n := range records {
 		isGone := false
-		if isRebooted := run.Software == SoftwareReboot && n.State == Upgraded; r.editor != nil && !isRebooted {
-			if isGone, err = r.editor.IsReinstalled(ctx, n); err != nil {
+		if isRebooted := run.Software == SoftwareReboot && n.State == Upgraded; !isRebooted {
+			if isGone, err = r.o.Store.IsReinstalled(ctx, n); err != nil {
 				return nil, nil, err
 			}
 		}
@@ -38,7 +38,7 @@ func (r *Runner) endOutdatedTurns(ctx context.Context) error {
 			return err
 		}
 		ended := Record{Cluster: record.Cluster, Node: record.Node, Host: record.Host, State: Pending, Since: record.Since}
-		if err := r.editor.ReplaceRecords(ctx, []Record{ended}); err != nil {
+		if err := r.o.Store.ReplaceRecords(ctx, []Record{ended}); err != nil {
 			return &lifecycle.StoreError{Err: err}
 		}
 	}

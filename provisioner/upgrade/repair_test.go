@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -25,6 +26,8 @@ type check struct {
 }
 
 func checkOf(w *world, sick func(*box) bool) check { return check{w: w, sick: sick} }
+
+func (check) ListChecks() maintenance.Checks { return nil }
 
 func (check) Around(string) []string { return nil }
 

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -17,7 +16,7 @@ import (
 
 func TestI24OnlyTheWayBackFromAnInterruptedTurnPassesAFailingCheck(t *testing.T) {
 	t.Parallel()
-	for next, answer := range map[string]error{"/": rolloutapi.ErrReverted, "new/slow": errors.New("another config")} {
+	for next, answer := range map[string]error{"/": upgrade.ErrReverted, "new/slow": errors.New("another config")} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 3, 2, "v1.13.4")
 			o := w.options("v1.13.4")
@@ -64,7 +63,7 @@ func TestI24ARevertEndsTheWaitForABrokenNode(t *testing.T) {
 			o.Wanted = func(context.Context, upgrade.Record) (err error) {
 				x.with(func() {
 					if !broken.IsZero() && time.Since(broken) >= after {
-						err = rolloutapi.ErrReverted
+						err = upgrade.ErrReverted
 					}
 				})
 				return err

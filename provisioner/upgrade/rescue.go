@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/util/advice"
@@ -61,7 +60,7 @@ func (n *node) explainLoss(text, power string, reading bmcreport.Reading, seen t
 }
 
 func (n *node) failAsGone(hasBMC bool, err error) error {
-	canNetBoot := hasBMC && rolloutapi.AdaptNetBootChecker(n.r.o.BMC).CanBootOver(n.record.Node)
+	canNetBoot := hasBMC && n.r.o.BMC.CanBootOver(n.record.Node)
 
 	return &failure{verdict: VerdictGone, err: err, hint: n.record.adviseOnLoss(hasBMC, canNetBoot)}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/components"
 )
@@ -13,7 +14,10 @@ import (
 // immutable is a Kubernetes API that rejects the manifests.
 type immutable struct{ parts }
 
-func (immutable) ApplyManifests(context.Context, []map[string]any, func(string)) error {
+func (immutable) SyncManifests(_ context.Context, _ []map[string]any, o kubernetes.SyncOptions, _ func(string)) error {
+	if o.DryRun {
+		return nil
+	}
 	return errors.New("field is immutable")
 }
 

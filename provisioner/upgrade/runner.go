@@ -17,25 +17,13 @@ import (
 	"sync/atomic"
 
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/safety/approval"
-	"github.com/talos-provision/provision/internal/util/adapt"
 )
 
 // Runner changes one cluster.
 type Runner struct {
 	o    Options
 	kind Change // nil until Plan or Run is called
-
-	// These have the calls of o.Talos, o.Kubernetes, o.Store and o.Configs that their released interfaces lack. The last two may be nil.
-	talos      rolloutapi.Talos
-	kubernetes rolloutapi.Kubernetes
-	orders     rolloutapi.OrderLog
-	boots      rolloutapi.BootLog
-	restorer   restorer
-	editor     recordEditor
-	// examiner is nil unless o.BMC is one.
-	examiner rolloutapi.MachineExaminer
 
 	// unrecovered has the workloads that turns have left down.
 	unrecovered resultNotes
@@ -91,10 +79,6 @@ func New(o Options) (*Runner, error) {
 	}
 	return &Runner{
 		o: o, pulled: map[string]bool{}, roles: map[string]string{}, latest: map[string]Record{}, unavailable: map[string]bool{},
-		talos: rolloutapi.AdaptTalos(o.Talos), kubernetes: rolloutapi.AdaptKubernetes(o.Kubernetes),
-		orders: rolloutapi.AdaptStore(o.Store), boots: rolloutapi.AdaptBootLog(o.Store),
-		restorer: adapt.Or[restorer](o.Configs, nil), editor: adapt.Or[recordEditor](o.Store, nil),
-		examiner: adapt.Or[rolloutapi.MachineExaminer](o.BMC, nil),
 	}, nil
 }
 

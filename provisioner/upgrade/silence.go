@@ -11,11 +11,11 @@ import (
 
 // examineMachine leaves unknown what the BMC does not tell.
 func (n *node) examineMachine(ctx context.Context) bmcreport.Reading {
-	if n.r.examiner == nil {
+	if n.r.o.BMC == nil {
 		return bmcreport.Reading{}
 	}
 
-	reading, err := n.r.examiner.Examine(ctx, n.record.Node, bmcreport.AskWhyDown(n.record.Since))
+	reading, err := n.r.o.BMC.Examine(ctx, n.record.Node, bmcreport.AskWhyDown(n.record.Since))
 	if err != nil {
 		n.r.o.Log.Info("could not query the BMC for boot progress", "node", n.record.Node, "error", err)
 	}

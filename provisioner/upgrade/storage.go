@@ -15,7 +15,7 @@ func (r *Runner) storage() guard.Storage {
 		return guard.Storage{}
 	}
 
-	return guard.NewStorage(r.o.Kubernetes, r.o.Custom)
+	return guard.NewStorage(r.o.Kubernetes, r.o.Custom.ListChecks())
 }
 
 // needsStorage is false for a repair, because the change that it takes back may be what keeps the data from recovering (I24).

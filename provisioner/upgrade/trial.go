@@ -18,14 +18,6 @@ import (
 // A trial is a change that the node undoes by itself when a timer ends. The loop only lets it be kept if the node stays
 // healthy meanwhile. Otherwise a node that answers gets its previous config at once, and the timer is for silent ones.
 
-// restorer is a Configs that can end a trial before its timer.
-type restorer interface {
-	// Remember is called before the trial, and returns the digest of the active config.
-	Remember(ctx context.Context, r Record) (string, error)
-	// Restore returns nil when the node runs that config again. The timer is then stopped.
-	Restore(ctx context.Context, r Record, host string) error
-}
-
 const awaitingInterruptedTrial = "waiting for Talos to roll back the interrupted try mode change"
 
 // restarting lets a trial of an earlier process run out, and begins again. Nobody has watched the node since, and a second
@@ -166,10 +158,10 @@ func (n *node) hosts() []string {
 // restore sends the node its previous config, unless it runs that. It returns errors.ErrUnsupported if only the timer may
 // change the node.
 func (n *node) restore(ctx context.Context, host string) error {
-	if n.r.restorer == nil || n.record.Previous == "" || n.r.requireNotHeld(ctx, n.record.Node) != nil {
+	if n.r.o.Configs == nil || n.record.Previous == "" || n.r.requireNotHeld(ctx, n.record.Node) != nil {
 		return errors.ErrUnsupported
 	}
-	return n.r.restorer.Restore(ctx, n.record, host)
+	return n.r.o.Configs.Restore(ctx, n.record, host)
 }
 
 // takeBackTrial reports whether the node of an interrupted turn runs the config from before its trial, so that no timer matters.

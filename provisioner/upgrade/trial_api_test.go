@@ -7,9 +7,22 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
+
+// unprobed is a Kubernetes in which a rollout does without its probes.
+type unprobed struct{ upgrade.Kubernetes }
+
+func (unprobed) ProbeKubelet(context.Context, string) error      { return errors.ErrUnsupported }
+func (unprobed) RunProbePod(context.Context, podprobe.Pod) error { return errors.ErrUnsupported }
+
+func (unprobed) MirrorPods(context.Context, string) (map[string]string, error) { return nil, nil }
+
+func (unprobed) NodeStatus(context.Context, string) (podprobe.NodeStatus, error) {
+	return podprobe.NodeStatus{}, errors.ErrUnsupported
+}
 
 // startingAPI is a Kubernetes that does not respond until a time.
 type startingAPI struct {
@@ -41,7 +54,7 @@ func TestI24TheRollbackOfAControlPlaneWaitsForTheKubernetesAPI(t *testing.T) {
 				w := newWorld(t, 1, 0, "v1.13.4")
 				o := w.options("v1.13.4")
 				x := watch(w, &o)
-				api := &startingAPI{Kubernetes: o.Kubernetes}
+				api := &startingAPI{Kubernetes: unprobed{o.Kubernetes}}
 				o.Kubernetes = api
 				x.report = func(_ *box, trying bool, since time.Duration) talos.Effects {
 					pod := talos.PodEffect{Containers: "old", Ready: true}

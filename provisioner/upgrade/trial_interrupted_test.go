@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -114,7 +113,7 @@ func TestI21AnInterruptedResetOfAnMTUIsRepeated(t *testing.T) {
 		o.Configs = jumboConfigs{x.configs, &tried}
 
 		_, _, err := applyPlan(w, o)
-		if err != nil || len(tried) < 2 || tried[1] != rolloutapi.ComponentMTU {
+		if err != nil || len(tried) < 2 || tried[1] != upgrade.ComponentMTU {
 			t.Errorf("the nodes have tried %q: %v", tried, err)
 		}
 	})

@@ -383,7 +383,7 @@ func TestARollbackEndsOnlyWhenTheNodeObjectIsReadyAgain(t *testing.T) {
 		o := w.options("v1.13.4")
 		x := observe(w, &o, machineconfig.ObserveKubelet)
 		var ready time.Time
-		o.Kubernetes = lateLeases{o.Kubernetes, &ready}
+		o.Kubernetes = lateLeases{unprobed{o.Kubernetes}, &ready}
 		x.report = func(_ *box, trying bool, since time.Duration) talos.Effects {
 			api := talos.PodEffect{Containers: "old", Ready: true}
 			if trying {

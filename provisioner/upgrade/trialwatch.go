@@ -108,9 +108,7 @@ func watching(step handler) handler {
 			if t.before, err = n.r.effects(ctx, n.record.Host); err != nil {
 				return err
 			}
-			if n.r.restorer != nil {
-				n.record.Previous, err = n.r.restorer.Remember(ctx, n.record)
-			}
+			n.record.Previous, err = n.r.o.Configs.Remember(ctx, n.record)
 			return err
 		})
 		if err != nil {
@@ -127,7 +125,7 @@ func watching(step handler) handler {
 func (r *Runner) effects(ctx context.Context, host string) (talos.Effects, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
-	return r.talos.Effects(ctx, host)
+	return r.o.Talos.Effects(ctx, host)
 }
 
 // diagnosis is one look at a node.
@@ -255,7 +253,7 @@ func (n *node) addMirrorPods(ctx context.Context, seen talos.Running, now talos.
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.r.o.Timeouts.Call)
 	defer cancel()
-	mirrors, _ := n.r.kubernetes.MirrorPods(ctx, seen.Kubernetes.Name) // the gate reports an API that does not respond
+	mirrors, _ := n.r.o.Kubernetes.MirrorPods(ctx, seen.Kubernetes.Name) // the gate reports an API that does not respond
 	for name, pod := range now.Pods {
 		if reason := mirrors[name]; reason != "" {
 			pod.Ready, pod.Reason = false, reason

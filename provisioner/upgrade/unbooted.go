@@ -23,7 +23,7 @@ const foreignImage = "an unknown image"
 
 // installOrders returns no notes if the store keeps none.
 func (r *Runner) installOrders(ctx context.Context) (map[string]record.InstallOrder, error) {
-	notes, err := r.orders.InstallOrders(ctx)
+	notes, err := r.o.Store.InstallOrders(ctx)
 	if err != nil {
 		return nil, &lifecycle.StoreError{Err: err}
 	}
@@ -32,7 +32,7 @@ func (r *Runner) installOrders(ctx context.Context) (map[string]record.InstallOr
 
 // noteOrder stores the image that the node may have installed in a boot, or "" for none.
 func (n *node) noteOrder(ctx context.Context, bootID, image string) error {
-	if err := n.r.orders.NoteInstallOrder(context.WithoutCancel(ctx), record.InstallOrder{Host: n.record.Host, BootID: bootID, Image: image}); err != nil {
+	if err := n.r.o.Store.NoteInstallOrder(context.WithoutCancel(ctx), record.InstallOrder{Host: n.record.Host, BootID: bootID, Image: image}); err != nil {
 		return &lifecycle.StoreError{Err: err}
 	}
 	n.ordered = image

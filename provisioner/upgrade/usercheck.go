@@ -7,12 +7,15 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/safety/guard"
+	"github.com/talos-provision/provision/inventory/maintenance"
 )
 
 // Custom contains the checks and hooks that the user has added.
 type Custom interface {
 	// Look runs the checks for nodes that are about to be upgraded, or have just been upgraded.
 	Look(ctx context.Context, nodes []string) []Checked
+	// ListChecks returns the checks, because one may replace ours for a storage operator.
+	ListChecks() maintenance.Checks
 	// Around names the hooks around a node, in their order. With an empty name, it returns those around the
 	// upgrade.
 	Around(node string) []string
@@ -142,6 +145,7 @@ func (n *node) checkAfter(ctx context.Context) error {
 type noCustom struct{}
 
 func (noCustom) Look(context.Context, []string) []Checked     { return nil }
+func (noCustom) ListChecks() maintenance.Checks               { return nil }
 func (noCustom) Around(string) []string                       { return nil }
 func (noCustom) Before(context.Context, string, string) error { return nil }
 func (noCustom) After(context.Context, string, string) error  { return nil }

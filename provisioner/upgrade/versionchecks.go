@@ -20,7 +20,7 @@ func (r *Runner) readStaticPods(ctx context.Context, s Survey) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
-		specs, _ := r.talos.Components(ctx, m.Host)
+		specs, _ := r.o.Talos.Components(ctx, m.Host)
 		cancel()
 		s.Machines[i].staticPods = versions.Images{}
 		for _, c := range []talos.Component{talos.APIServer, talos.ControllerManager, talos.Scheduler} {

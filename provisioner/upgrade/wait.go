@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/await"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/provisioner/clock"
 )
@@ -44,7 +43,7 @@ func (n *node) bide(ctx context.Context, problem string, deadline time.Time) err
 
 // isReverted reports whether the newest inventory takes back the change of a turn.
 func (r *Runner) isReverted(ctx context.Context, record Record) bool {
-	return r.o.Wanted != nil && errors.Is(r.o.Wanted(ctx, record), rolloutapi.ErrReverted)
+	return r.o.Wanted != nil && errors.Is(r.o.Wanted(ctx, record), ErrReverted)
 }
 
 // awaitUnlessReverted fails a wait for a changed node as soon as the inventory takes the change back, so that the repair can
@@ -56,7 +55,7 @@ func (n *node) awaitUnlessReverted(ctx context.Context, wait func(context.Contex
 	if !reverted {
 		return err
 	}
-	err = rolloutapi.ErrReverted
+	err = ErrReverted
 	if n.problem != "" {
 		err = fmt.Errorf("%w: %s", err, n.problem)
 	}

@@ -2,13 +2,13 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/util/advice"
 )
 
@@ -39,6 +39,20 @@ func (r *Runner) Withdraw(ctx context.Context, id string) (Result, error) {
 	})
 }
 
+// ErrReverted is wrapped by the error of Options.Wanted if the inventory has taken back what a node got. The error
+// in the record of a node begins with it if that has ended a wait.
+var ErrReverted = errors.New("the inventory took the change back before it was confirmed")
+
+// TryModeError says that a node runs the config of an interrupted rollout, which only Talos' timer can roll back.
+type TryModeError struct {
+	Node  string
+	Until time.Time
+}
+
+func (e *TryModeError) Error() string {
+	return fmt.Sprintf("%s is in try mode until Talos rolls it back; try again after %s", e.Node, e.Until.UTC().Format(time.RFC3339))
+}
+
 // requireSettled returns an error unless another rollout can follow a run that is incomplete.
 func (r *Runner) requireSettled(ctx context.Context, run Run, records []Record) error {
 	for _, n := range records {
@@ -47,7 +61,7 @@ func (r *Runner) requireSettled(ctx context.Context, run Run, records []Record) 
 		switch {
 		case !time.Now().Before(until), r.takeBackTrial(ctx, n):
 		case !n.TryEnds.IsZero():
-			return fmt.Errorf("%w: %w", ErrParked, &rolloutapi.TryModeError{Node: n.Node, Until: until})
+			return fmt.Errorf("%w: %w", ErrParked, &TryModeError{Node: n.Node, Until: until})
 		default:
 			return fmt.Errorf("%w: %s may be busy with its last order until %s", ErrParked, n.Node, until.UTC().Format(time.RFC3339))
 		}

@@ -20,7 +20,7 @@ func (r *Runner) workloadAPI() workloads.API {
 	if r.o.NoDrain || r.o.NoWorkloadWait {
 		return nil
 	}
-	return workloads.Of(r.o.Kubernetes)
+	return r.o.Kubernetes.Workloads()
 }
 
 // mustKeepWorkloads is false for tasks that leave the pods alone, and for those after which pods cannot work until the
@@ -66,7 +66,7 @@ func recordWorkloadsFirst(step handler) handler {
 
 // deleteShutDownPods keeps a rebooted node from waiting minutes for kube-proxy or its CNI.
 func (n *node) deleteShutDownPods(ctx context.Context) {
-	api := workloads.Of(n.r.o.Kubernetes)
+	api := n.r.o.Kubernetes.Workloads()
 	if api == nil || n.record.Disruption != DisruptionReboot || n.record.KubernetesName == "" {
 		return
 	}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/internal/config/drift"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
@@ -20,7 +19,6 @@ import (
 
 // Talos has every call that a job makes to the nodes of a cluster. talos.Admin implements it.
 type Talos interface {
-	upgrade.Talos
 	observation.Admin
 	drift.Reader
 	preflight.DiskClient
@@ -29,6 +27,13 @@ type Talos interface {
 	preflight.Recoverer
 	preflight.Resetter
 	preflight.VolumeResetter
+
+	Details(ctx context.Context, host string) (talos.Details, error)
+	Health(ctx context.Context, host string, request talos.HealthRequest, progress func(string)) error
+	Pull(ctx context.Context, host, image string, progress func(string)) error
+	Upgrade(ctx context.Context, host string, request talos.UpgradeRequest) error
+	Reboot(ctx context.Context, host string, mode talos.RebootMode) error
+	ForfeitLeadership(ctx context.Context, host string) error
 
 	BootSettings(ctx context.Context, host string) (talos.BootSettings, error)
 	Reconfigure(ctx context.Context, host string, data []byte, mode talos.ApplyMode, undoAfter time.Duration) error
@@ -64,11 +69,6 @@ type Talos interface {
 // Kubernetes has every call that a rollout or a removal makes to the Kubernetes API. kubernetes.Upgrader implements it.
 type Kubernetes interface {
 	upgrade.Kubernetes
-	upgrade.DrainChecker
-	ProbeKubelet(ctx context.Context, node string) error
-	RunProbePod(ctx context.Context, pod podprobe.Pod) error
-	NodeStatus(ctx context.Context, node string) (podprobe.NodeStatus, error)
-	MirrorPods(ctx context.Context, node string) (map[string]string, error)
 	DeleteNode(ctx context.Context, name string) error
 }
 

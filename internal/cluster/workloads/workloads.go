@@ -48,17 +48,6 @@ type API interface {
 	ClaimReader
 }
 
-// Source is a Kubernetes client with an API. The released interfaces of such clients cannot get further methods.
-type Source interface{ Workloads() API }
-
-// Of returns the API of a Kubernetes client, or nil if it has none.
-func Of(client any) API {
-	if source, has := client.(Source); has {
-		return source.Workloads()
-	}
-	return nil
-}
-
 // Ref names the controller of pods.
 type Ref struct {
 	APIVersion string `json:"apiVersion"`

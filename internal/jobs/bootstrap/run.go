@@ -19,6 +19,7 @@ type API interface {
 	Ready(context.Context) error
 	InstallWithWarnings(ctx context.Context, manifests []kubernetes.Manifest, o kubernetes.InstallOptions, tell, warn func(string)) error
 	Conflicts(ctx context.Context, manifests []kubernetes.Manifest, o kubernetes.InstallOptions) ([]kubernetes.Conflict, error)
+	SyncManifests(ctx context.Context, objects []map[string]any, o kubernetes.SyncOptions, tell func(string)) error
 }
 
 // requestTimeout is that of the API server itself, within which its webhooks must answer.

@@ -18,6 +18,8 @@ type Kubernetes interface {
 	Drain(ctx context.Context, node string, timeout time.Duration, progress func(string)) error
 	Attached(ctx context.Context, node string) ([]string, error)
 	Uncordon(ctx context.Context, node string) error
+	// Workloads returns nil if the workloads cannot be read.
+	Workloads() workloads.API
 }
 
 // ErrVolumesHidden is returned by Attached if the user of the kubeconfig may drain nodes, but not see their volumes.
@@ -105,7 +107,7 @@ func (n Node) Drain(ctx context.Context, timeout time.Duration, tell func(string
 }
 
 func (n Node) evict(ctx context.Context, limit *workloads.DrainClock, progress func(string)) error {
-	api := workloads.Of(n.API)
+	api := n.API.Workloads()
 	if api == nil {
 		return n.API.Drain(ctx, n.Name, time.Until(limit.Deadline()), progress)
 	}
@@ -166,7 +168,7 @@ func (n Node) awaitDetached(ctx context.Context, deadline time.Time, tell func(s
 
 // isOnlyWorker means that no other node could attach a volume, or run the controller that detaches it.
 func (n Node) isOnlyWorker(ctx context.Context) bool {
-	api := workloads.Of(n.API)
+	api := n.API.Workloads()
 
 	return api != nil && api.IsOnlyWorker(ctx, n.Name)
 }

@@ -15,23 +15,15 @@ import (
 // gatesPerRecovery makes the default time for storage two hours without progress, because one large volume can take that long.
 const gatesPerRecovery = 12
 
-// CheckLister is a set of the user's checks that shows them, because one may replace ours for a storage operator.
-type CheckLister interface{ ListChecks() maintenance.Checks }
-
 // Storage keeps a node from going down while replicated data lacks a copy (I27). The zero value finds nothing.
 type Storage struct {
 	api workloads.API
 	own maintenance.Checks
 }
 
-// NewStorage takes a Kubernetes client and the user's checks. Either may be of a released type that lacks the calls.
-func NewStorage(client, checks any) Storage {
-	s := Storage{api: workloads.Of(client)}
-	if lister, lists := checks.(CheckLister); lists {
-		s.own = lister.ListChecks()
-	}
-
-	return s
+// NewStorage takes the user's checks, because one may replace ours for a storage operator.
+func NewStorage(client Kubernetes, own maintenance.Checks) Storage {
+	return Storage{api: client.Workloads(), own: own}
 }
 
 // Read asks the storage operators once.

@@ -13,7 +13,7 @@ import (
 
 // DescribeDowntime returns the notes of a plan that takes some Nodes down in turn.
 func DescribeDowntime(ctx context.Context, client Kubernetes, nodes []string) []string {
-	api := workloads.Of(client)
+	api := client.Workloads()
 	if api == nil || len(nodes) == 0 {
 		return nil
 	}
@@ -29,7 +29,7 @@ func DescribeDowntime(ctx context.Context, client Kubernetes, nodes []string) []
 func (n Node) RecordWorkloads(ctx context.Context, keepsPods bool, tell func(string) error) (workloads.Baseline, error) {
 	var before workloads.Baseline
 	err := Retry(ctx, time.Now().Add(n.Patience), n.Poll, func() (err error) {
-		before, err = workloads.Of(n.API).Record(ctx, n.Name, keepsPods)
+		before, err = n.API.Workloads().Record(ctx, n.Name, keepsPods)
 		if errors.Is(err, workloads.ErrForbidden) {
 			return Permanent(err)
 		}

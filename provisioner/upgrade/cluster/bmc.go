@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/boots"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
@@ -18,11 +17,7 @@ import (
 // nodeBMCs help with a node that did not come back after a reboot.
 type nodeBMCs struct{ u *Upgrade }
 
-var (
-	_ upgrade.BMC                = nodeBMCs{}
-	_ rolloutapi.MachineExaminer = nodeBMCs{}
-	_ rolloutapi.NetBootChecker  = nodeBMCs{}
-)
+var _ upgrade.BMC = nodeBMCs{}
 
 func (b nodeBMCs) Examine(ctx context.Context, name string, q bmcreport.Query) (bmcreport.Reading, error) {
 	n, err := b.u.live.Node(name)

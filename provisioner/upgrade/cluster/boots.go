@@ -4,13 +4,10 @@ import (
 	"context"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/machines"
 )
-
-var _ rolloutapi.BootLog = runStore{}
 
 func (s runStore) findMachine(name string) (machines.Found, error) {
 	n, err := s.u.live.Node(name)

@@ -33,7 +33,7 @@ func (u *Upgrade) readClaims(ctx context.Context, observed ...*observation.Machi
 // connectForClaims does not wait for a dead control plane, because that may be the node in question.
 func (u *Upgrade) connectForClaims(ctx context.Context) (workloads.ClaimReader, error) {
 	if given := u.live.Clients.Kubernetes; given != nil {
-		return workloads.Of(given), nil
+		return given.Workloads(), nil
 	}
 
 	if u.Kubeconfig == "" && !slices.ContainsFunc(u.live.Members(), u.hasCredentials) {

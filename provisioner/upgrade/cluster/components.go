@@ -38,7 +38,7 @@ func (u *Upgrade) newRunner(o upgrade.Options) (runner, error) {
 		}
 	}
 	options := components.Options{
-		Options: o, Nodes: talosNodes{u}, API: noKubernetes{errors.New("the Kubernetes API is unreachable")}, Manifests: components.Manifests(u.Request.Manifests),
+		Options: o, Nodes: talosNodes{u}, API: unreachableAPI{errors.New("the Kubernetes API is unreachable")}, Manifests: components.Manifests(u.Request.Manifests),
 		Applying: u.effects.manifests((*pending.Ledger).Begin), Applied: u.effects.manifests((*pending.Ledger).End),
 	}
 	if k, reached := o.Kubernetes.(kubernetes.Upgrader); reached {

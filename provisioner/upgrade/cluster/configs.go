@@ -17,7 +17,6 @@ import (
 	"github.com/talos-provision/provision/internal/config/scheduling"
 	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -151,7 +150,7 @@ func (c *nodeConfigs) Send(ctx context.Context, r upgrade.Record, mode talos.App
 	}
 	admin, found, digest, err := c.compare(ctx, r.Node, host)
 	next := found.Live
-	if r.Component == rolloutapi.ComponentMTU {
+	if r.Component == upgrade.ComponentMTU {
 		next = found.MTUReset
 	}
 	config := map[talos.ApplyMode]machineconfig.Config{talos.ApplyTry: next, talos.ApplyNow: found.Active, talos.ApplyStaged: found.Whole}[mode]

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
@@ -33,11 +32,5 @@ func (u *Upgrade) custom(limits upgrade.Timeouts) (upgrade.Custom, error) {
 	if err := set.Hooks.Consistent(); err != nil {
 		return nil, fmt.Errorf("upgrade.hooks of %s and of the inventory together %w", u.settingsFile(), err)
 	}
-	return listedChecks{set}, set.Check()
+	return set, set.Check()
 }
-
-// listedChecks implements guard.CheckLister.
-type listedChecks struct{ *custom.Set }
-
-// ListChecks returns the checks of both files.
-func (l listedChecks) ListChecks() maintenance.Checks { return l.Checks }

@@ -6,13 +6,11 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"time"
 
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/components"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -31,7 +29,7 @@ func (u *Upgrade) reachKubernetes(ctx context.Context, o *upgrade.Options) error
 	case errors.Is(err, kubernetes.ErrKubeconfig), errors.Is(err, observation.ErrForeignKubeconfig):
 		return web.Invalid(err, "")
 	case err != nil:
-		o.Kubernetes = noKubernetes{err}
+		o.Kubernetes = upgrade.NoKubernetes(err)
 		return nil //nolint:nilerr // the plan reports it, with a hint
 	}
 	k := u.upgrader(cluster)
@@ -40,12 +38,6 @@ func (u *Upgrade) reachKubernetes(ctx context.Context, o *upgrade.Options) error
 	o.APIHost = u.apiHost(ctx, cluster.Endpoint())
 	return nil
 }
-
-var (
-	_ upgrade.Kubernetes   = kubernetes.Upgrader{}
-	_ upgrade.DrainChecker = kubernetes.Upgrader{}
-	_ upgrade.Locker       = kubernetes.Upgrader{}
-)
 
 func (u *Upgrade) upgrader(cluster *kubernetes.Cluster) kubernetes.Upgrader {
 	// A hook may change the setting that keeps an operator from allowing an eviction.
@@ -105,31 +97,24 @@ func sameAddress(a, b string) bool {
 	return errX == nil && errY == nil && x.Unmap() == y.Unmap()
 }
 
-// noKubernetes replaces a Kubernetes API that we cannot reach. Each method returns the reason.
-type noKubernetes struct{ err error }
+// unreachableAPI is the components.API of a cluster that we cannot reach. Each method returns the reason.
+type unreachableAPI struct{ err error }
 
-var (
-	_ upgrade.Kubernetes = noKubernetes{}
-	_ components.API     = noKubernetes{}
-)
+func (a unreachableAPI) StaticPods(context.Context, string) (map[string]kubernetes.StaticPod, error) {
+	return nil, a.err
+}
 
-func (k noKubernetes) Version(context.Context) (string, error)                 { return "", k.err }
-func (k noKubernetes) Nodes(context.Context) ([]upgrade.KubernetesNode, error) { return nil, k.err }
-func (k noKubernetes) Budgets(context.Context) (map[string][]string, error)    { return nil, k.err }
-func (k noKubernetes) Cordon(context.Context, string, string, string) (bool, error) {
-	return false, k.err
+func (a unreachableAPI) Deprecated(context.Context) ([]kubernetes.DeprecatedKind, error) {
+	return nil, a.err
 }
-func (k noKubernetes) Drain(context.Context, string, time.Duration, func(string)) error { return k.err }
-func (k noKubernetes) Attached(context.Context, string) ([]string, error)               { return nil, k.err }
-func (k noKubernetes) Uncordon(context.Context, string) error                           { return k.err }
 
-func (k noKubernetes) StaticPods(context.Context, string) (map[string]kubernetes.StaticPod, error) {
-	return nil, k.err
+// SyncManifests lets a dry run find nothing, because the plan has its own finding about the API.
+func (a unreachableAPI) SyncManifests(_ context.Context, _ []map[string]any, o kubernetes.SyncOptions, _ func(string)) error {
+	if o.DryRun {
+		return nil
+	}
+
+	return a.err
 }
-func (k noKubernetes) Deprecated(context.Context) ([]kubernetes.DeprecatedKind, error) {
-	return nil, k.err
-}
-func (k noKubernetes) ApplyManifests(context.Context, []map[string]any, func(string)) error {
-	return k.err
-}
-func (k noKubernetes) RolledOut(context.Context, []map[string]any) error { return k.err }
+
+func (a unreachableAPI) RolledOut(context.Context, []map[string]any) error { return a.err }

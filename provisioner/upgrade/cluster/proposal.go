@@ -68,10 +68,23 @@ func (c proposedConfigs) Drift(ctx context.Context, name, host, _ string) upgrad
 	return d
 }
 
+var errNeverSent = errors.New("the machine config of an unmerged commit is never sent")
+
 // Send implements upgrade.Configs.
 func (proposedConfigs) Send(context.Context, upgrade.Record, talos.ApplyMode, time.Duration) error {
-	return errors.New("the machine config of an unmerged commit is never sent")
+	return errNeverSent
 }
 
 // Move implements upgrade.Configs.
 func (proposedConfigs) Move(string, string) {}
+
+// Remember implements upgrade.Configs.
+func (proposedConfigs) Remember(context.Context, upgrade.Record) (string, error) {
+	return "", errNeverSent
+}
+
+// Restore implements upgrade.Configs.
+func (proposedConfigs) Restore(context.Context, upgrade.Record, string) error { return errNeverSent }
+
+// ListKeptKeys implements upgrade.Configs.
+func (proposedConfigs) ListKeptKeys(string) []string { return nil }

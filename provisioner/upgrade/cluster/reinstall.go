@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/jobs/reinstall"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/guard"
@@ -17,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/upgrade/custom"
 )
 
 // ReinstallGuards returns the value for install.Inventory.Guards. options returns the Options of a cluster.
@@ -43,7 +43,7 @@ func (u *Upgrade) reinstallGuards(run string) (reinstall.Guards, error) {
 	if err != nil {
 		return reinstall.Guards{}, err
 	}
-	if set, configured := o.Custom.(listedChecks); configured {
+	if set, configured := o.Custom.(*custom.Set); configured {
 		set.Kubernetes = u.findKubernetes
 	}
 	g := reinstall.Guards{
@@ -75,7 +75,7 @@ func (u *Upgrade) connectForDrains(ctx context.Context, bare bool) (reinstall.Cl
 	}
 	cluster, err := u.findKubernetes(ctx)
 	if err != nil {
-		return drainable{noKubernetes{err}, u}, ctx.Err()
+		return drainable{upgrade.NoKubernetes(err), u}, ctx.Err()
 	}
 	u.Request.EvictBarePods = bare
 	return drainable{u.upgrader(cluster), u}, nil
@@ -86,9 +86,6 @@ type drainable struct {
 	upgrade.Kubernetes
 	u *Upgrade
 }
-
-// Workloads implements workloads.Source.
-func (d drainable) Workloads() workloads.API { return workloads.Of(d.Kubernetes) }
 
 // Survey finds what a removal finds in the cluster, without the checks for a node that does not come back.
 func (d drainable) Survey(ctx context.Context, machines ...*observation.Machine) ([]reinstall.Standing, error) {

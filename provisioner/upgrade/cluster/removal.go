@@ -268,7 +268,7 @@ func (u *Upgrade) lookAtCluster(ctx context.Context, api upgrade.Kubernetes, sit
 	objects, silent := api.Nodes(ctx)
 	var budgets, unevictable map[string][]string
 	checkDrains := sync.OnceValue(func() (err error) {
-		budgets, unevictable, err = upgrade.CheckDrains(ctx, api)
+		budgets, unevictable, err = api.CheckDrains(ctx)
 		return err
 	})
 	for _, s := range situations {

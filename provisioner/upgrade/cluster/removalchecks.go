@@ -131,7 +131,7 @@ func (r *Removal) storageFindings(ctx context.Context, s situation) []upgrade.Fi
 		return nil
 	}
 
-	storage := guard.NewStorage(r.options.Kubernetes, r.options.Custom)
+	storage := guard.NewStorage(r.options.Kubernetes, r.options.Custom.ListChecks())
 	now := storage.Read(ctx)
 
 	var accepted map[string]int

@@ -5,14 +5,11 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/jobs/vip"
-	"github.com/talos-provision/provision/provisioner/upgrade/components"
 )
 
 func (u *Upgrade) moveVIP(ctx context.Context, admin vip.Node, host string) error {
 	return vip.Move(ctx, admin, host, u.Config.CallTimeout, u.Config.Poll)
 }
-
-var _ components.VIPMover = talosNodes{}
 
 func (t talosNodes) HoldsVIP(ctx context.Context, host string) (bool, error) {
 	vips, err := ask(ctx, t, host, clients.Talos.VIPs)

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/jobs/rolloutapi"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -83,4 +82,4 @@ func (u *Upgrade) wanted(_ context.Context, r upgrade.Record) error {
 // revertedError marks a withdrawal that takes the change of a node back.
 type revertedError struct{ error }
 
-func (revertedError) Is(target error) bool { return target == rolloutapi.ErrReverted }
+func (revertedError) Is(target error) bool { return target == upgrade.ErrReverted }

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/talos-provision/provision/internal/util/adapt"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -27,6 +26,9 @@ type Nodes interface {
 	// Manifests returns the objects that Talos creates in every cluster. Only a control plane has them. With a
 	// *talos.MissingManifestsError, it returns the others.
 	Manifests(ctx context.Context, host string) ([]map[string]any, error)
+	HoldsVIP(ctx context.Context, host string) (bool, error)
+	// MoveVIP restarts the kubelet of the holder, and returns when it has dropped the address.
+	MoveVIP(ctx context.Context, host string) error
 }
 
 // API is the part of the Kubernetes API that only an upgrade of Kubernetes needs.
@@ -34,8 +36,8 @@ type API interface {
 	StaticPods(ctx context.Context, node string) (map[string]kubernetes.StaticPod, error)
 	// Deprecated returns the kinds of objects that somebody asked for and that a later version removes.
 	Deprecated(ctx context.Context) ([]kubernetes.DeprecatedKind, error)
-	// ApplyManifests updates objects. It calls tell with a line for each change.
-	ApplyManifests(ctx context.Context, objects []map[string]any, tell func(string)) error
+	// SyncManifests updates objects. It calls tell with a line for each change.
+	SyncManifests(ctx context.Context, objects []map[string]any, o kubernetes.SyncOptions, tell func(string)) error
 	// RolledOut returns an error that names the DaemonSets and Deployments that are not up to date yet.
 	RolledOut(ctx context.Context, objects []map[string]any) error
 }
@@ -61,9 +63,6 @@ type Options struct {
 type Runner struct {
 	*upgrade.Runner
 	o Options
-	// vips is o.Nodes, and syncer is o.API. Each is nil for a value of another program that lacks the methods.
-	vips   VIPMover
-	syncer ManifestSyncer
 	// rehearsal limits what a change of configs deletes. It is nil in an upgrade.
 	rehearsal *kubernetes.Rehearsal
 	// lacksProxy is whether the manifests that were last synced have Flannel without kube-proxy.
@@ -81,7 +80,7 @@ func New(o Options) (*Runner, error) {
 	if len(o.Releases) == 0 {
 		o.Releases = knownReleases
 	}
-	r := newRunner(o)
+	r := &Runner{}
 	o.Change = change{r}
 	base, err := upgrade.New(o.Options)
 	if err != nil {
@@ -120,7 +119,3 @@ var allComponents = slices.Concat(controlPlaneComponents, []talos.Component{talo
 // bootstrapManifests stands for the objects that Talos creates in every cluster. They are updated in the last turn of a
 // run, by one control plane.
 const bootstrapManifests talos.Component = upgrade.ComponentManifests
-
-func newRunner(o Options) *Runner {
-	return &Runner{o: o, vips: adapt.Or[VIPMover](o.Nodes, nil), syncer: adapt.Or[ManifestSyncer](o.API, nil)}
-}

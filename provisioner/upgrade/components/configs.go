@@ -29,8 +29,7 @@ func ForConfigs(o Options) (*ConfigRunner, error) {
 	if o.Nodes == nil || o.API == nil {
 		return nil, errors.New("a config change needs Nodes and API")
 	}
-	step := newRunner(o)
-	step.rehearsal = &kubernetes.Rehearsal{}
+	step := &Runner{rehearsal: &kubernetes.Rehearsal{}}
 	if o.Manifests != ManifestsSkip && !o.NoDrain {
 		o.ManifestStep = configStep{change{step}}
 	}

@@ -18,7 +18,7 @@ func TestOnlyAManifestThatMayStillArriveIsWaitedFor(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			timeouts := upgrade.Timeouts{Call: time.Minute, Verify: 10 * time.Minute, Poll: 5 * time.Second, Stable: 3}
-			r := newRunner(Options{Nodes: &manifestLab{err: missing}, Options: upgrade.Options{Timeouts: timeouts}})
+			r := &Runner{o: Options{Nodes: &manifestLab{err: missing}, Options: upgrade.Options{Timeouts: timeouts}}}
 			began := time.Now()
 			err := node{r: r}.awaitManifests(t.Context())
 			if took := time.Since(began); err == nil || !strings.Contains(err.Error(), "cni") || (took > time.Minute) != waits {

@@ -22,11 +22,6 @@ const (
 	ManifestsSkip  Manifests = "skip"  // leave them as they are
 )
 
-// ManifestSyncer is an API that can rehearse the manifests, and apply them without deleting any.
-type ManifestSyncer interface {
-	SyncManifests(ctx context.Context, objects []map[string]any, o kubernetes.SyncOptions, tell func(string)) error
-}
-
 // syncManifests applies the manifests of a control plane, and returns a line for each object that changes or goes.
 func (r *Runner) syncManifests(ctx context.Context, host string, dryRun bool) (lines []string, err error) {
 	objects, missing, err := r.manifests(ctx, host)
@@ -39,14 +34,7 @@ func (r *Runner) syncManifests(ctx context.Context, host string, dryRun bool) (l
 	if o.Partial {
 		tell("nothing is pruned, because " + missing.Error() + "; `talosctl logs controller-runtime` on that node shows why")
 	}
-	switch {
-	case r.syncer != nil:
-		err = r.syncer.SyncManifests(ctx, objects, o, tell)
-	case o == kubernetes.SyncOptions{}:
-		err = r.o.API.ApplyManifests(ctx, objects, tell)
-	case o == kubernetes.SyncOptions{Partial: true}: // this API cannot apply without pruning
-		err = missing
-	}
+	err = r.o.API.SyncManifests(ctx, objects, o, tell)
 	return lines, err
 }
 

@@ -38,7 +38,7 @@ func TestI14NothingIsPrunedWhileAManifestIsMissing(t *testing.T) {
 	const cni = "https://example.test/cni.yaml"
 	for _, err := range []error{nil, &talos.MissingManifestsError{Host: "cp-1", Names: []string{cni}}} {
 		l, missing := &manifestLab{err: err}, err != nil
-		r := newRunner(Options{Nodes: l, API: l, Options: upgrade.Options{Timeouts: upgrade.Timeouts{Call: time.Minute}}})
+		r := &Runner{o: Options{Nodes: l, API: l, Options: upgrade.Options{Timeouts: upgrade.Timeouts{Call: time.Minute}}}}
 		found := r.manifestFindings(t.Context(), upgrade.Plan{Nodes: []upgrade.PlanNode{{Node: "cp-1", Role: upgrade.ControlPlane}}})
 		if named := slices.ContainsFunc(found, func(f upgrade.Finding) bool { return strings.Contains(f.Text, cni) }); named != missing {
 			t.Errorf("missing %t: the plan has %v", missing, found)
@@ -59,7 +59,7 @@ func TestARejectedManifestBlocksAnUpgradeButNotTheConfigThatFixesIt(t *testing.T
 	t.Parallel()
 	for software, scope := range map[upgrade.Software]upgrade.Scope{upgrade.SoftwareKubernetes: upgrade.ScopeRun, upgrade.SoftwareConfig: upgrade.ScopeNote} {
 		l := &manifestLab{answer: &kubernetes.RejectedError{Reasons: []string{"Service a", "Service b"}}}
-		r := newRunner(Options{Nodes: l, API: l, Options: upgrade.Options{Software: software, Timeouts: upgrade.Timeouts{Call: time.Minute}}})
+		r := &Runner{o: Options{Nodes: l, API: l, Options: upgrade.Options{Software: software, Timeouts: upgrade.Timeouts{Call: time.Minute}}}}
 		if found := r.rehearse(t.Context(), "cp-1"); len(found) != 2 || found[0].Blocks != scope || !strings.Contains(found[1].Text, "Service b") {
 			t.Errorf("%s: %v", software, found)
 		}
@@ -69,7 +69,7 @@ func TestARejectedManifestBlocksAnUpgradeButNotTheConfigThatFixesIt(t *testing.T
 func TestARejectedManifestIsNotRetried(t *testing.T) {
 	t.Parallel()
 	l := &manifestLab{answer: &kubernetes.RejectedError{Reasons: []string{"Service a"}}}
-	r := newRunner(Options{Nodes: l, API: l, Options: upgrade.Options{Timeouts: upgrade.Timeouts{Call: time.Minute, Verify: time.Minute, Poll: time.Second}}})
+	r := &Runner{o: Options{Nodes: l, API: l, Options: upgrade.Options{Timeouts: upgrade.Timeouts{Call: time.Minute, Verify: time.Minute, Poll: time.Second}}}}
 	if err := (node{r: r}).applyManifests(t.Context(), nil); err == nil || len(l.synced) != 1 {
 		t.Errorf("%d attempts: %v", len(l.synced), err)
 	}

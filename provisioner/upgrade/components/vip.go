@@ -10,21 +10,11 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// VIPMover is a Nodes that can take the virtual IP away from a control plane.
-type VIPMover interface {
-	HoldsVIP(ctx context.Context, host string) (bool, error)
-	// MoveVIP restarts the kubelet of the holder, and returns when it has dropped the address.
-	MoveVIP(ctx context.Context, host string) error
-}
-
 // holdsVIP is false if that is unknown. The upgrade then takes the same course as talosctl's.
 func (r *Runner) holdsVIP(ctx context.Context, host string) bool {
-	if r.vips == nil {
-		return false
-	}
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
-	holds, err := r.vips.HoldsVIP(ctx, host)
+	holds, err := r.o.Nodes.HoldsVIP(ctx, host)
 	return holds && err == nil
 }
 
@@ -50,7 +40,7 @@ func (n node) handOverVIP(ctx context.Context, w *upgrade.Work) error {
 	if err := w.Step(ctx, "restarting its kubelet to move the VIP to another control plane"); err != nil {
 		return err
 	}
-	if err := n.r.vips.MoveVIP(ctx, n.record.Host); err != nil {
+	if err := n.r.o.Nodes.MoveVIP(ctx, n.record.Host); err != nil {
 		if err := w.Step(ctx, fmt.Sprintf("cannot move the VIP (%v): the Kubernetes API is unreachable there while the API server restarts", err)); err != nil {
 			return err
 		}

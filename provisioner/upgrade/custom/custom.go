@@ -26,3 +26,6 @@ type Set struct {
 }
 
 var _ upgrade.Custom = (*Set)(nil)
+
+// ListChecks implements upgrade.Custom.
+func (s *Set) ListChecks() maintenance.Checks { return s.Checks }
