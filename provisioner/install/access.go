@@ -1,13 +1,11 @@
 package install
 
 import (
-	"context"
 	"errors"
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // renderedConfig is a result of Configs.Render.
@@ -53,7 +51,7 @@ func (env *environment) access(n inventory.Node) (Admin, error) {
 
 // adminOf is like access, but never returns nil. Without access, the result answers every call with
 // an error. Use it if the plan has checked the access, or if no answer is acceptable.
-func (env *environment) adminOf(n inventory.Node) wholeAdmin {
+func (env *environment) adminOf(n inventory.Node) Admin {
 	admin, err := env.access(n)
 	switch {
 	case err != nil:
@@ -61,23 +59,5 @@ func (env *environment) adminOf(n inventory.Node) wholeAdmin {
 	case admin == nil:
 		admin = noAccess{errors.New("the inventory has no talosconfig for this node")}
 	}
-	return adaptAdmin(admin)
+	return admin
 }
-
-// noAccess is an Admin that answers every call with an error.
-type noAccess struct{ err error }
-
-func (a noAccess) Inspect(context.Context, string) talos.Running { return talos.Running{Err: a.err} }
-func (a noAccess) EtcdMembers(context.Context, string) ([]talos.Member, error) {
-	return nil, a.err
-}
-func (a noAccess) EtcdStatus(context.Context, string) (talos.MemberStatus, error) {
-	return talos.MemberStatus{}, a.err
-}
-func (a noAccess) EtcdAlarms(context.Context, string) ([]talos.Alarm, error) { return nil, a.err }
-func (a noAccess) EtcdRemove(context.Context, string, uint64) error          { return a.err }
-func (a noAccess) Disks(context.Context, string) ([]talos.Disk, error)       { return nil, a.err }
-func (a noAccess) LastWords(context.Context, string) (string, error)         { return "", a.err }
-func (a noAccess) KernelLog(context.Context, string) ([]string, error)       { return nil, a.err }
-func (a noAccess) SandboxImage(context.Context, string) (string, error)      { return "", a.err }
-func (a noAccess) Bootstrap(context.Context, string) error                   { return a.err }

@@ -260,7 +260,7 @@ func (env *environment) askEtcd(ctx context.Context, observer *observation.Obser
 }
 
 // askReachedEtcd is askEtcd for a control plane that responds.
-func askReachedEtcd(ctx context.Context, admin wholeAdmin, n inventory.Node, host string, running talos.Running, fresh bool) (member bool, doubt string) {
+func askReachedEtcd(ctx context.Context, admin Admin, n inventory.Node, host string, running talos.Running, fresh bool) (member bool, doubt string) {
 	if running.Stall.HasCause() && running.Etcd.State != "Running" {
 		return false, fmt.Sprintf("on control plane %s, %s", n.Name, running.Stall.Describe())
 	}
@@ -300,7 +300,7 @@ func notWaiting(n inventory.Node, r talos.Running) string {
 
 // mayHaveData says why an etcd that seems to wait for a bootstrap may have data, or returns "". It looks
 // the same while it pulls its image. fresh means that this run has seen the node in maintenance.
-func mayHaveData(ctx context.Context, admin wholeAdmin, name, host string, fresh bool) string {
+func mayHaveData(ctx context.Context, admin Admin, name, host string, fresh bool) string {
 	empty, err := admin.EtcdEmpty(ctx, host)
 	if errors.Is(err, errors.ErrUnsupported) { // the client cannot ask
 		empty, err = fresh, nil

@@ -79,11 +79,7 @@ func (pl *planner) checkArgs(p PlanNode) *Failure {
 func (cf *configuration) checkCards(ctx context.Context, host string) (config machineconfig.Config, warnings []string, err error) {
 	n := cf.node
 
-	if n.env.maintenance.links == nil {
-		config, err = n.configToSend()
-		return config, nil, err
-	}
-	links, err := n.env.maintenance.links.Links(ctx, host)
+	links, err := n.env.opts.Prober.Links(ctx, host)
 	if err != nil {
 		return config, nil, failed(CauseTalos, "read the links of the machine at %s: %w", host, err)
 	}

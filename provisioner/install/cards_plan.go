@@ -57,10 +57,10 @@ func (pl *planner) readLinks(ctx context.Context, m *observation.Machine) ([]tal
 		return pl.env.adminOf(m.Node).Links(ctx, m.Host)
 	case m.System != observation.Maintenance:
 		return nil, nil
-	case len(cabled) == 1 || pl.env.maintenance.links == nil: // a probe lacks the addresses, which only matter between several NICs
+	case len(cabled) == 1: // a probe lacks the addresses, which only matter between several NICs
 		return m.Probe.Links, nil
 	}
-	return pl.env.maintenance.links.Links(ctx, m.Host)
+	return pl.env.opts.Prober.Links(ctx, m.Host)
 }
 
 func (p PlanNode) refuseNICs(err error, hint string) PlanNode {

@@ -62,7 +62,6 @@ func withCards(t *testing.T, state State, card string) (*cabled, *Controller, *p
 	n.Install, n.Interface, n.MACs = true, card, []string{board1.MACs[0], secondCard}
 	n.MachineConfig, n.ConfigPatches = "base.yaml", []string{"patch.tmpl"}
 	c.env.opts.Prober, c.env.inventory.Configs, c.env.inventory.Nodes[0] = s, machineconfig.Source{Inventory: dir}, n.Node
-	c.env.maintenance = adaptProber(s)
 	c.env.inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
 	c.env.refreshFleet()
 	var err error

@@ -22,14 +22,17 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/jobs/reinstall"
+	"github.com/talos-provision/provision/internal/jobs/vip"
+	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/outlet"
+	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/pxe/assets"
 )
 
@@ -57,22 +60,44 @@ type Prober interface {
 	// MaintenanceLog returns the newest lines of the kernel log of a node in maintenance. confirm
 	// is the same as for Apply.
 	MaintenanceLog(ctx context.Context, host string, confirm func(talos.Observation) error) ([]string, error)
+	Links(ctx context.Context, host string) ([]talos.Link, error)
+	preflight.DiskProber
+	preflight.VolumeWiper
 }
 
 // Admin asks and changes nodes that have a machine config. It uses the client certificate of their
 // cluster. talos.Admin implements it.
 type Admin interface {
-	Inspect(ctx context.Context, host string) talos.Running
-	Disks(ctx context.Context, host string) ([]talos.Disk, error)
+	observation.Admin
+	vip.Node
+
+	DiskUsage(ctx context.Context, host string) ([]talos.DiskUsage, error)
+	Links(ctx context.Context, host string) ([]talos.Link, error)
+	Hardware(ctx context.Context, host string) (canonical.Hardware, error)
+	HasFile(ctx context.Context, host, path string) (bool, error)
+
+	Configs(ctx context.Context, host string) (active, stored []byte, err error)
+	Reconfigure(ctx context.Context, host string, data []byte, mode talos.ApplyMode, undoAfter time.Duration) error
+	Pull(ctx context.Context, host, image string, progress func(string)) error
+	Reboot(ctx context.Context, host string, mode talos.RebootMode) error
+
 	// KernelLog returns the newest lines of a node's kernel log.
 	KernelLog(ctx context.Context, host string) ([]string, error)
 	// LastWords returns the last lines that Talos wrote to the kernel log of the node, errors
 	// first.
 	LastWords(ctx context.Context, host string) (string, error)
-	upgrade.EtcdAPI
+	InstallerFailure(ctx context.Context, host string) (output string, failures int, err error)
+	FailureCauses(ctx context.Context, host string) ([]string, error)
+	Redact(ctx context.Context, host, message string) (string, error)
+
+	EtcdEmpty(ctx context.Context, host string) (bool, error)
 	// EtcdRemove asks the etcd member on a host to remove another member permanently.
 	EtcdRemove(ctx context.Context, host string, member uint64) error
 	Bootstrap(ctx context.Context, host string) error
+
+	Kubeconfig(ctx context.Context, host string) ([]byte, error)
+	Components(ctx context.Context, host string) (map[talos.Component]talos.ComponentSpec, error)
+	Manifests(ctx context.Context, host string) ([]map[string]any, error)
 	// SandboxImage returns the image with which the node starts every pod.
 	SandboxImage(ctx context.Context, host string) (string, error)
 }
@@ -81,6 +106,8 @@ type Admin interface {
 // machineconfig.Source implements it.
 type Configs interface {
 	Render(n inventory.Node) (machineconfig.Config, bool, error)
+	// DiskOrigin names the line that chose the install disk of a node, or returns "".
+	DiskOrigin(n inventory.Node) string
 }
 
 // Inventory is one generation of the inventory files.

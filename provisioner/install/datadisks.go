@@ -21,15 +21,15 @@ import (
 
 // readUsage sets either Usage or UsageErr.
 func (env *environment) readUsage(ctx context.Context, m *observation.Machine) {
-	var reader usageReader = env.maintenance.disks
-	if m.System != observation.Maintenance {
-		reader = env.adminOf(m.Node)
-	}
-	if reader == nil || m.System == observation.Silent || m.System == observation.Unproven {
+	if m.System == observation.Silent || m.System == observation.Unproven {
 		m.UsageErr = errNoTalosAccess
 		return
 	}
-	if usage, err := reader.DiskUsage(ctx, m.Host); err != nil {
+	read := env.opts.Prober.DiskUsage
+	if m.System != observation.Maintenance {
+		read = env.adminOf(m.Node).DiskUsage
+	}
+	if usage, err := read(ctx, m.Host); err != nil {
 		m.UsageErr = err
 	} else {
 		m.Usage = append([]talos.DiskUsage{}, usage...)
@@ -72,7 +72,7 @@ func (dp *diskPreparation) wipeData(ctx context.Context) (transition, error) {
 	if err := job.ReportSkipped(n.Node, permit.DataWipe().Skipped); err != nil {
 		return transition{}, err
 	}
-	err = job.InPlace(ctx, permit, preflight.InMaintenance(n.env.maintenance.disks, n.checkMachine))
+	err = job.InPlace(ctx, permit, preflight.InMaintenance(n.env.opts.Prober, n.checkMachine))
 	switch _, refused := errors.AsType[preflight.Refusal](err); {
 	case err == nil:
 		disks, _ := n.env.opts.Prober.Disks(ctx, n.host()) // without them, the record keeps the old ones

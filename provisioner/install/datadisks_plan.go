@@ -107,7 +107,7 @@ func (pl *planner) withDataWipe(p PlanNode, w preflight.DataWipe, request Reques
 	for _, skipped := range w.Skipped {
 		p.Warnings = append(p.Warnings, skipped.String())
 	}
-	unsupported := pl.env.maintenance.disks == nil || !talos.WipesInMaintenance(p.TalosVersion)
+	unsupported := !talos.WipesInMaintenance(p.TalosVersion)
 	skipsMaintenance := cmp.Or(p.state, State(p.record.State)) != Maintenance && pl.env.fetchesConfig(p.node, p.Until)
 	switch {
 	case len(w.Disks) == 0 && (unsupported || skipsMaintenance):

@@ -17,12 +17,11 @@ import (
 // environment is what plans, runs and the boot services all work with: the options, the present inventory, the ways to reach
 // its machines, and the nodes that are being worked on. It is safe for concurrent use.
 type environment struct {
-	opts        Options
-	maintenance maintenanceCalls
-	fleet       *observation.Fleet
-	active      *activeNodes
-	moves       moveSet
-	dhcp        dhcpActivity
+	opts   Options
+	fleet  *observation.Fleet
+	active *activeNodes
+	moves  moveSet
+	dhcp   dhcpActivity
 	// silentTFTP is the latest transfer that timed out at an address of no known node.
 	silentTFTP atomic.Pointer[tftp.Transfer]
 	// saveRecord is Store.Record. Tests replace it, to count records and to let it fail.
@@ -34,9 +33,8 @@ type environment struct {
 	publishing sync.Mutex // held by publish
 
 	// mu protects the fields below, and opts.Power and opts.Budgets.
-	mu          sync.Mutex
-	inventory   Inventory
-	diskOrigins diskOriginReader
+	mu        sync.Mutex
+	inventory Inventory
 	// configs are the machine configs that were already made, by cluster/name.
 	configs map[string]renderedConfig
 }
@@ -51,16 +49,14 @@ func newEnvironment(opts Options) *environment {
 	fleet := observation.NewFleet(opts.Inventory.Nodes)
 
 	return &environment{
-		opts:        opts,
-		maintenance: adaptProber(opts.Prober),
-		fleet:       fleet,
-		active:      newActiveNodes(fleet),
-		moves:       allowedMoves(),
-		saveRecord:  opts.Store.Record,
-		connectAPI:  bootstrap.Connect,
-		inventory:   opts.Inventory,
-		diskOrigins: adaptConfigs(opts.Inventory.Configs),
-		configs:     map[string]renderedConfig{},
+		opts:       opts,
+		fleet:      fleet,
+		active:     newActiveNodes(fleet),
+		moves:      allowedMoves(),
+		saveRecord: opts.Store.Record,
+		connectAPI: bootstrap.Connect,
+		inventory:  opts.Inventory,
+		configs:    map[string]renderedConfig{},
 	}
 }
 

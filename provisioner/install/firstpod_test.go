@@ -27,7 +27,6 @@ const (
 // joiningSim is a new cluster with one node. Its fields are what goes wrong when that node has joined.
 type joiningSim struct {
 	*sim
-	corrector
 
 	crashes bool
 	// podError is the result of each probe pod, and connectError that of connecting to Kubernetes.
@@ -43,7 +42,7 @@ type joiningSim struct {
 func newJoiningSim(t *testing.T) *joiningSim {
 	t.Helper()
 
-	s := &joiningSim{sim: newSim(t, 1, redfishtest.Generic()), corrector: absent{}}
+	s := &joiningSim{sim: newSim(t, 1, redfishtest.Generic())}
 	s.options.Inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
 	s.options.Inventory.Pods = func(context.Context, string) (Pods, error) { return s, s.connectError }
 	s.restart()

@@ -19,7 +19,6 @@ func (env *environment) setInventory(next Inventory) {
 	defer env.mu.Unlock()
 
 	env.inventory = next
-	env.diskOrigins = adaptConfigs(next.Configs)
 	maps.DeleteFunc(env.configs, func(id string, _ renderedConfig) bool { return env.active.lookup(id) == nil })
 }
 

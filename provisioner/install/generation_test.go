@@ -21,6 +21,8 @@ type rendering struct {
 	made *atomic.Int32
 }
 
+func (rendering) DiskOrigin(inventory.Node) string { return "" }
+
 func (r rendering) Render(inventory.Node) (machineconfig.Config, bool, error) {
 	r.made.Add(1)
 	return r.Config, true, nil

@@ -31,9 +31,7 @@ func (env *environment) withDiskHint(n inventory.Node, disks []talos.Disk, f *Fa
 		}
 		return f
 	}
-	env.mu.Lock()
-	configs := env.diskOrigins
-	env.mu.Unlock()
+	configs := env.current().Configs
 	if configs == nil {
 		return f
 	}

@@ -58,7 +58,7 @@ func TestWhatCountsAsInstalled(t *testing.T) {
 			tt.change(&running)
 			s := &site{running: map[string]talos.Running{"10.0.0.1": running}}
 			_, n, _ := inLife(t, s, Configured, stepNone)
-			n.admin = adaptAdmin(disksOf{s, tt.disks})
+			n.admin = disksOf{s, tt.disks}
 			n.record.InstallDisk, n.record.InstallDiskID = "/dev/sda", boot
 			config, err := machineconfig.Parse([]byte(strings.Replace(controlPlaneConfig, "machine:", "machine:\n  network: {hostname: "+tt.hostname+"}", 1)))
 			if err != nil {

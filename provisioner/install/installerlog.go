@@ -74,7 +74,7 @@ func adviseStuckInstaller(n inventory.Node, logged string) string {
 }
 
 // warnOfFailedInstaller keeps a plan from showing such a node as one that only needs time.
-func warnOfFailedInstaller(ctx context.Context, admin wholeAdmin, host string, n inventory.Node) []string {
+func warnOfFailedInstaller(ctx context.Context, admin Admin, host string, n inventory.Node) []string {
 	output, _, _ := admin.InstallerFailure(ctx, host) // the run reads it again
 	if output == "" {
 		return nil

@@ -19,6 +19,8 @@ import (
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
+var errNothingToWipe = errors.New("there is nothing to wipe")
+
 // site has the scripted Talos, cluster and BMCs of a test's nodes.
 type site struct {
 	// logged, if set, is the newest error in the log of every node.
@@ -79,6 +81,17 @@ func (s *site) Apply(_ context.Context, host string, _ []byte, dryRun bool, conf
 		return talos.Applied{}, nil
 	}
 	return talos.Applied{}, s.applied[min(s.applies, len(s.applied))-1]
+}
+
+// Links returns none, which fits a machine config that names no NIC.
+func (*site) Links(context.Context, string) ([]talos.Link, error) { return nil, nil }
+
+func (*site) WipeDisks(context.Context, string, talos.DiskWipe, func(talos.Observation) error) error {
+	return errNothingToWipe
+}
+
+func (*site) WipeVolumes(context.Context, string, []talos.Volume, func(talos.Observation) error) error {
+	return errNothingToWipe
 }
 
 func (s *site) KernelLog(context.Context, string) ([]string, error) { return nil, errors.New("no log") }
@@ -157,6 +170,8 @@ const controlPlaneConfig = "version: v1alpha1\nmachine:\n  type: controlplane\n 
 // configs has the same machine config for every node.
 type configs struct{ machineconfig.Config }
 
+func (configs) DiskOrigin(inventory.Node) string { return "" }
+
 func (c configs) Render(inventory.Node) (machineconfig.Config, bool, error) {
 	return c.Config, true, nil
 }
@@ -179,7 +194,6 @@ func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, 
 	c.env.inventory.Nodes = c.env.inventory.Nodes[:2]
 	c.env.opts.Store, c.env.saveRecord = state0, state0.Record
 	c.env.opts.Prober, c.env.inventory.Configs, c.env.opts.PollInterval = s, configs{config}, time.Millisecond
-	c.env.maintenance = adaptProber(s)
 	c.env.opts.Budgets.InstallTimeout, c.env.opts.Budgets.ReadyTimeout = time.Hour, time.Hour
 	c.env.inventory.Access = func(inventory.Node, func(identity.Facts) error) (Admin, error) { return s, nil }
 	c.env.opts.Dial = func(_ context.Context, n inventory.Node) (BMC, error) { return bmcOf{s, boards[n.Name]}, nil }
@@ -191,7 +205,8 @@ func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, 
 		entry.Node = n.Name
 		n.run.Approved = &approval.Plan{Machines: []approval.Machine{entry}, Etcd: &approval.EtcdBootstrap{}}
 		n.run.observer = c.env.observer(machines.New(nil, nil))
-		n.config, n.admin, n.goal = config, adaptAdmin(s), UntilReady
+		n.config, n.admin, n.goal = config, s, UntilReady
+		n.volumes = []talos.Volume{}
 		n.BMC.Address = "10.9.9.9"
 		n.record.Since, n.record.SeenInMaintenance = time.Now(), true
 	}
@@ -201,7 +216,7 @@ func inLife(t *testing.T, s *site, state State, at step) (c *Controller, first, 
 // maintenanceOf returns what a board in maintenance shows.
 func maintenanceOf(facts identity.Facts) talos.Observation {
 	return talos.Observation{
-		State: talos.Maintenance, Version: "v1.13.9", Stage: "maintenance", Ready: true,
+		State: talos.Maintenance, Version: "v1.13.9", Stage: "maintenance", Ready: true, Volumes: []talos.Volume{},
 		Facts: identity.Facts{Serial: facts.Serial, UUID: facts.UUID, MACs: facts.MACs},
 	}
 }

@@ -346,3 +346,5 @@ func (m *model) endHolds() error {
 
 // modelConfig is a format for role, hostname and install disk.
 const modelConfig = "version: v1alpha1\nmachine:\n  type: %s\n  network: {hostname: %s}\n  install: {disk: %s, image: installer}\n"
+
+func (*world) DiskOrigin(inventory.Node) string { return "" }

@@ -41,16 +41,16 @@ func installingAt(n *node, r store.Node) *record.Installing {
 	return new(*n.installing)
 }
 
-func mayHaveFile(ctx context.Context, admin wholeAdmin, host, path string) bool {
+func mayHaveFile(ctx context.Context, admin Admin, host, path string) bool {
 	has, err := admin.HasFile(ctx, host, path)
 	return has || err != nil
 }
 
-func mayHaveWorked(ctx context.Context, admin wholeAdmin, host string, running talos.Running) bool {
+func mayHaveWorked(ctx context.Context, admin Admin, host string, running talos.Running) bool {
 	return running.Kubernetes.Ready || notReady(running) == "" || mayHaveFile(ctx, admin, host, cniCache)
 }
 
-func isNeverReady(ctx context.Context, admin wholeAdmin, m *observation.Machine) bool {
+func isNeverReady(ctx context.Context, admin Admin, m *observation.Machine) bool {
 	return m.System == observation.Configured && installingOn(m.Known) != nil && !mayHaveWorked(ctx, admin, m.Host, m.Running)
 }
 

@@ -34,7 +34,7 @@ type node struct {
 	defaultGoal bool
 	// config and admin are needed for every goal after maintenance.
 	config machineconfig.Config
-	admin  wholeAdmin
+	admin  Admin
 	// reinstall means that a configured Talos on the node may be wiped (I2).
 	reinstall bool
 	// manual means that the machine has no BMC, and hasOutlet that a power driver may switch it.

@@ -130,6 +130,8 @@ func (s *sim) controller() *Controller {
 	return s.c
 }
 
+func (*sim) DiskOrigin(inventory.Node) string { return "" }
+
 // Render makes the first three nodes control planes.
 func (s *sim) Render(n inventory.Node) (machineconfig.Config, bool, error) {
 	text := controlPlaneConfig

@@ -155,7 +155,7 @@ func (s *sim) Probe(ctx context.Context, host string) talos.Observation {
 	if state, _ := m.connect(ctx); state != talos.Maintenance {
 		return talos.Observation{Host: host, State: state}
 	}
-	return talos.Observation{Host: host, State: talos.Maintenance, Stage: "maintenance", Ready: true, Facts: m.facts}
+	return talos.Observation{Host: host, State: talos.Maintenance, Stage: "maintenance", Ready: true, Facts: m.facts, Volumes: []talos.Volume{}}
 }
 
 func (s *sim) Apply(ctx context.Context, host string, _ []byte, dryRun bool, confirm func(talos.Observation) error) (talos.Applied, error) {

@@ -27,10 +27,7 @@ func (env *environment) observer(known *machines.Known) *observation.Observer {
 		Nodes: env.listNodes, Retries: inspectRetries,
 		Admin: func(n inventory.Node) observation.Admin {
 			admin, _ := env.access(n) // goalOf reports the error
-			if admin == nil {
-				return nil
-			}
-			return adaptAdmin(admin)
+			return admin
 		},
 		Config: func(n inventory.Node) (machineconfig.Config, bool) {
 			config, has, err := env.configOf(n)

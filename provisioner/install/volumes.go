@@ -24,7 +24,7 @@ type diskPreparation struct {
 
 // canSweep reports whether a run can wipe old system volumes of a node in maintenance.
 func (env *environment) canSweep(n inventory.Node, goal Goal) bool {
-	return env.maintenance.volumes != nil && talos.WipesInMaintenance(n.TalosVersion) && !env.fetchesConfig(n, goal)
+	return talos.WipesInMaintenance(n.TalosVersion) && !env.fetchesConfig(n, goal)
 }
 
 // prepareDisks makes sure that an installation finds no old system volume, and destroys nothing that
@@ -36,7 +36,7 @@ func (dp *diskPreparation) prepareDisks(ctx context.Context) (replaces string, e
 	if !named && !n.goal.Installs() {
 		return "", nil
 	}
-	if len(n.volumes) == 0 && (n.volumes != nil || n.env.maintenance.volumes == nil) {
+	if len(n.volumes) == 0 && n.volumes != nil {
 		return "", dp.permits.authorize(preflight.Configure, nil, verdict{})
 	}
 	m, err := dp.checkVolumes(ctx)
@@ -107,7 +107,7 @@ func (dp *diskPreparation) sweep(ctx context.Context, m *observation.Machine) er
 	if err := n.tell("wiping its old system volumes: " + strings.Join(describeLosses(losses), "; ")); err != nil {
 		return err
 	}
-	if err := permit.WipeLeftovers(ctx, n.env.maintenance.volumes, n.checkMachine); err != nil {
+	if err := permit.WipeLeftovers(ctx, n.env.opts.Prober, n.checkMachine); err != nil {
 		return &Failure{Cause: CauseVolumes, Err: fmt.Errorf("wipe its old system volumes: %w", err), Hint: "check the server console, and pass it to --reinstall again"}
 	}
 	return nil

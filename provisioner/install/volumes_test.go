@@ -2,7 +2,6 @@ package install
 
 import (
 	"context"
-	"errors"
 	"testing"
 
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -24,17 +23,13 @@ func (s *slowLister) Probe(ctx context.Context, host string) talos.Observation {
 	return o
 }
 
-func (*slowLister) WipeVolumes(context.Context, string, []talos.Volume, func(talos.Observation) error) error {
-	return errors.New("there is nothing to wipe")
-}
-
 func TestI14AReinstallationDoesNotTakeUnreadVolumesForEmptyDisks(t *testing.T) {
 	t.Parallel()
 	for slow, want := range map[int]Cause{2: "", 1000: CauseVolumes} {
 		s := &slowLister{site: &site{answers: map[string]talos.Observation{"10.0.0.1": {State: talos.Maintenance, Facts: board1}}}, slow: slow}
 		c, n, _ := inLife(t, s.site, Maintenance, stepNone)
 		c.env.opts.Prober, n.run.observer.Probe, n.reinstall = s, s.Probe, true
-		c.env.maintenance = adaptProber(s)
+		n.volumes = nil
 		if _, err := n.configuration.disks.prepareDisks(t.Context()); causeOf(err) != want || want == "" && (err != nil || s.probes <= slow) {
 			t.Errorf("%d slow probes: %v after %d probes, want the cause %q", slow, err, s.probes, want)
 		}
