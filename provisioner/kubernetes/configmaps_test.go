@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/talos-provision/provision/e2e/kubeapi"
+	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 
 func TestOnlyPodsThatHaveNotReadNewDataNeedARestart(t *testing.T) {
@@ -32,7 +33,7 @@ func TestOnlyPodsThatHaveNotReadNewDataNeedARestart(t *testing.T) {
     spec: {containers: [{name: main, image: a}], volumes: [{name: config, configMap: {name: %[1]s}}]}}}}`, name, version, values[version]), &objects))
 			all = append(all, objects...)
 		}
-		must(t, l.cluster.ApplyManifests(ctx, all, func(string) {}))
+		must(t, l.cluster.SyncManifests(ctx, all, kubernetes.SyncOptions{}, func(string) {}))
 		return all
 	}
 	start := func(name string) {

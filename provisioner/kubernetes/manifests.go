@@ -19,15 +19,6 @@ import (
 // annotationInventory says which inventory an object belongs to. kubectl and Talos use it too.
 const annotationInventory = "config.k8s.io/owning-inventory"
 
-// ApplyManifests updates the objects that Talos created at the bootstrap of the cluster. Like `talosctl
-// upgrade-k8s`, it uses server-side apply with the name of Talos. Talos 1.13 and later keeps an
-// inventory of these objects. If there is one, ApplyManifests updates it, and deletes the objects of the
-// inventory that are not in objects any more. tell gets a line for each object that was changed,
-// deleted, or left alone because it belongs to another inventory. The error can be a *RejectedError.
-func (c *Cluster) ApplyManifests(ctx context.Context, objects []map[string]any, tell func(string)) error {
-	return c.SyncManifests(ctx, objects, SyncOptions{}, tell)
-}
-
 // SyncOptions limit what SyncManifests does.
 type SyncOptions struct {
 	// DryRun changes nothing, and tells what would be done.
@@ -55,7 +46,11 @@ func (o SyncOptions) dryRun() []string {
 	return nil
 }
 
-// SyncManifests is ApplyManifests with options.
+// SyncManifests updates the objects that Talos created at the bootstrap of the cluster. Like `talosctl
+// upgrade-k8s`, it uses server-side apply with the name of Talos. Talos 1.13 and later keeps an
+// inventory of these objects. If there is one, SyncManifests updates it, and deletes the objects of the
+// inventory that are not in objects any more. tell gets a line for each object that was changed,
+// deleted, or left alone because it belongs to another inventory. The error can be a *RejectedError.
 func (c *Cluster) SyncManifests(ctx context.Context, objects []map[string]any, o SyncOptions, tell func(string)) error {
 	inventory, err := c.inventory(ctx)
 	if err != nil {

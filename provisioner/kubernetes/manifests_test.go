@@ -49,7 +49,7 @@ func TestManifestsAreAppliedAndWhatTalosMakesNoMoreIsDeleted(t *testing.T) {
 	apply := func(objects ...map[string]any) {
 		t.Helper()
 		told = nil
-		must(t, l.cluster.ApplyManifests(t.Context(), objects, func(line string) { told = append(told, line) }))
+		must(t, l.cluster.SyncManifests(t.Context(), objects, kubernetes.SyncOptions{}, func(line string) { told = append(told, line) }))
 		slices.Sort(told)
 	}
 	configs := l.Client.CoreV1().ConfigMaps("kube-system")
@@ -139,7 +139,7 @@ func TestEveryRejectedManifestIsNamedAndTheOthersAreApplied(t *testing.T) {
 	dns := func(address string) map[string]any {
 		return object("v1", "Service", "kube-system", "kube-dns", map[string]any{"spec": map[string]any{"clusterIP": address, "ports": []any{map[string]any{"port": int64(53)}}}})
 	}
-	must(t, l.cluster.ApplyManifests(t.Context(), []map[string]any{dns("10.96.0.10"), proxy("a:v1"), object("v1", "ConfigMap", "kube-system", "old", nil)}, func(string) {}))
+	must(t, l.cluster.SyncManifests(t.Context(), []map[string]any{dns("10.96.0.10"), proxy("a:v1"), object("v1", "ConfigMap", "kube-system", "old", nil)}, kubernetes.SyncOptions{}, func(string) {}))
 	next := []map[string]any{
 		object("v1", "Secret", "kube-system", "misfit", map[string]any{"stringData": []any{"hunter2"}}), dns("10.96.0.11"), proxy("a:v2"),
 		object("v1", "Namespace", "", "new", nil), object("v1", "ConfigMap", "new", "sound", nil),
@@ -175,7 +175,7 @@ func TestAnObjectIsNotRejectedByTheSchemaThatItsManifestsReplace(t *testing.T) {
 	}
 	must(t, l.cluster.SyncManifests(t.Context(), manifests("old"), kubernetes.SyncOptions{DryRun: true}, func(string) {}))
 	must(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
-		return l.cluster.ApplyManifests(ctx, manifests("old"), func(string) {}) == nil, nil
+		return l.cluster.SyncManifests(ctx, manifests("old"), kubernetes.SyncOptions{}, func(string) {}) == nil, nil
 	}))
 	must(t, l.cluster.SyncManifests(t.Context(), manifests("new"), kubernetes.SyncOptions{DryRun: true}, func(string) {}))
 }

@@ -44,18 +44,6 @@ func (r *Runner) Begin(ctx context.Context, first Record) error {
 	return r.runBeforeHooks(ctx, "", first)
 }
 
-// AwaitTurn waits until the user's checks pass for the next nodes. It returns an error if no maintenance window is open.
-func (r *Runner) AwaitTurn(ctx context.Context, nodes []Record) error {
-	if err := r.requireWindow(); err != nil {
-		return err
-	}
-	found, _, err := r.awaitChecks(ctx, time.Now(), nodes)
-	if err == nil && len(found) > 0 {
-		err = Parked(r.o.Cluster, found)
-	}
-	return err
-}
-
 // NewRecord returns the first record of a node in this run.
 func (r *Runner) NewRecord(m Machine) Record {
 	record := Record{

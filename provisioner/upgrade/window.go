@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"errors"
-	"fmt"
 	"time"
 )
 
@@ -17,14 +16,4 @@ func (r *Runner) Opens() time.Time {
 	}
 	_, opens := r.policy().Windows.At(time.Now())
 	return opens
-}
-
-// requireWindow returns an error if no window is open. The next window may be days away, so the run does not wait for
-// it. Whoever asked for the upgrade continues it then.
-func (r *Runner) requireWindow() error {
-	opens := r.Opens()
-	if opens.IsZero() {
-		return nil
-	}
-	return fmt.Errorf("cluster %s: %w: the next one opens at %s", r.o.Cluster, ErrClosed, opens.Format(time.RFC3339))
 }

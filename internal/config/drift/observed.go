@@ -31,7 +31,7 @@ func (o observed) of(active machineconfig.Config) machineconfig.Config {
 func (d Node) observe(ctx context.Context, r Reader, host string) (seen observed, err error) {
 	if d.NeedsHardware() {
 		switch hw, err := r.Hardware(ctx, host); {
-		case errors.Is(err, errors.ErrUnsupported): // another program's client; the selectors are compared as written
+		case errors.Is(err, errors.ErrUnsupported): // the selectors are compared as written
 		case err != nil: // otherwise a plan and its rollout could disagree about what breaks (I14)
 			return seen, fmt.Errorf("evaluate the selectors of its machine config: %w", err)
 		default:
