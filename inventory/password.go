@@ -90,6 +90,8 @@ func firstLine(program, output string) (string, error) {
 	switch {
 	case line == "":
 		return "", fmt.Errorf("passwordCommand %s printed nothing on its first line: it must print the password there", program)
+	case strings.Contains(line, "\x00"):
+		return "", fmt.Errorf("passwordCommand %s printed NUL bytes, as in UTF-16 without a byte order mark: it must print UTF-8", program)
 	case len(line) > longest:
 		return "", fmt.Errorf("passwordCommand %s printed a first line of more than %d bytes: it must print the password there", program, longest)
 	}

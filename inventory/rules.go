@@ -160,7 +160,7 @@ var ruleInfos = []RuleInfo{
 	{RuleNotAFile, Error, "An inventory entry is not a regular file: a pipe, a device, or a symbolic link to a directory."},
 	{RuleLinkOutside, Error, "A symbolic link points outside the inventory."},
 	{RuleTooLarge, Error, "A file is larger than 1 MiB."},
-	{RuleNotUTF8, Error, "A file is not text in UTF-8, UTF-16 or UTF-32."},
+	{RuleNotUTF8, Error, "A file is not text in UTF-8, or in UTF-16 with a byte order mark."},
 	{RuleSyntax, Error, "A file is not one YAML document with a mapping."},
 	{RuleAliases, Error, "A file is nested too deeply, or is too large with its YAML aliases expanded."},
 	{RuleIgnored, Warning, "A file is ignored although its name looks like that of a node, of a list of machines, or of the defaults."},

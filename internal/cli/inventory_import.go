@@ -54,9 +54,9 @@ func importCommand(a *app) *cobra.Command {
 		Short: "Generate node files from a CSV file",
 		Long: `import creates a node file for each row of a table, such as a spreadsheet or an export of
 NetBox devices. Existing files are not changed. Without --write, it only shows what it
-would write. It recognises separators, encodings and the usual headings: name, ip, mac,
-serial, board serial, uuid, bmc, site, rack, role and others. It reports how it mapped each
-column and which rows it skipped, and warns about doubtful values. Rows without a
+would write. It reads UTF-8, and recognises separators and the usual headings: name, ip,
+mac, serial, board serial, uuid, bmc, site, rack, role and others. It reports how it mapped
+each column and which rows it skipped, and warns about doubtful values. Rows without a
 cluster use --cluster. FILE may be - for standard input.
 
 Exit status: 0 done; 1 a file could not be written; 2 the table, the configuration or

@@ -14,7 +14,7 @@ const sopsValue = "ENC[AES256_GCM,"
 
 var sopsSection = regexp.MustCompile(`(?m)^sops:`)
 
-// SopsFormat returns the name that sops has for the format of a file in any encoding, or "" if sops has not encrypted it.
+// SopsFormat returns the name that sops has for the format of a stored file, or "" if sops has not encrypted it.
 // The content decides, because a pipe or a template has no telling name.
 func SopsFormat(stored []byte) string {
 	data := normalize(stored)

@@ -22,6 +22,8 @@ type Kind struct {
 	mayBeEmpty bool
 	// credential means that the text is secret, and need not be UTF-8.
 	credential bool
+	// mayBeBinary allows NUL in a credential whose consumer knows its format, and so has the better error.
+	mayBeBinary bool
 }
 
 // The kinds of files.
@@ -39,7 +41,7 @@ var (
 	// Job is the manifest of a hook.
 	Job = Kind{size: maxInventory, depth: maxManifestDepth, documents: maxDocuments}
 	// Credential is a token, a key or a certificate.
-	Credential = Kind{size: maxCredential, pipe: true, credential: true}
+	Credential = Kind{size: maxCredential, pipe: true, credential: true, mayBeBinary: true}
 	// Password is a Credential that sops may have encrypted.
 	Password = Kind{size: maxCredential, depth: maxDepth, keys: maxKeys, pipe: true, sops: true, credential: true}
 )
@@ -94,13 +96,29 @@ func (t Text) decode(stored []byte) (Text, error) {
 	if err := t.refuseCiphertext(); err != nil {
 		return t, err
 	}
-	if at := firstNonText(t.Data); at >= 0 && !t.kind.credential {
-		return t, t.errorAt(1+bytes.Count(t.Data[:at], []byte("\n")), ErrNotText, "is not UTF-8 text", "save it as UTF-8")
+	if err := t.requireText(); err != nil {
+		return t, err
 	}
 	if t.kind.mayBeEmpty {
 		return t, nil
 	}
 	return t, t.RequireContent()
+}
+
+// requireText refuses other encodings. A password in UTF-32 would otherwise reach a BMC, and could lock its account.
+func (t Text) requireText() error {
+	at := firstNonText(t.Data)
+	if t.kind.credential {
+		at = bytes.IndexByte(t.Data, 0)
+	}
+
+	if at < 0 || t.kind.mayBeBinary {
+		return nil
+	}
+
+	line := 1 + bytes.Count(t.Data[:at], []byte("\n"))
+
+	return t.errorAt(line, ErrNotText, "is neither UTF-8 text nor valid UTF-16 with a byte order mark", "save it as UTF-8")
 }
 
 // RequireContent returns an error for a text that has only white space, as a failed `command > file` leaves it (I20).

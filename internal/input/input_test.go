@@ -55,6 +55,7 @@ func TestEveryEncodingAndLineEndingGivesTheSameText(t *testing.T) {
 func TestAFileThatCannotBeUsedIsRefusedWithItsCauseAndLine(t *testing.T) {
 	t.Parallel()
 	utf16 := inputtest.Variants("a: b\n")["PowerShell 5"]
+	const utf32 = "\xff\xfe\x00\x00a\x00\x00\x00"
 	for name, c := range map[string]struct {
 		kind  Kind
 		path  string
@@ -64,6 +65,9 @@ func TestAFileThatCannotBeUsedIsRefusedWithItsCauseAndLine(t *testing.T) {
 		"Latin-1":                  {Config, fileWith(t, "a: b\r\nc: caf\xe9\r\n"), ErrNotText, 2},
 		"truncated UTF-16":         {Manifests, fileWith(t, utf16[:len(utf16)-1]), ErrNotText, 1},
 		"UTF-16 appended to UTF-8": {Manifests, fileWith(t, "a: b\n---\n"+utf16), ErrNotText, 3},
+		"UTF-16 without a BOM":     {Config, fileWith(t, utf16[2:]), ErrNotText, 1},
+		"UTF-32":                   {Config, fileWith(t, utf32), ErrNotText, 1},
+		"a password in UTF-32":     {Password, fileWith(t, utf32), ErrNotText, 1},
 		"git-crypt":                {Credential, fileWith(t, inputtest.Locked), ErrEncrypted, 0},
 		"sops as a token":          {Credential, fileWith(t, sopsFile), ErrEncrypted, 0},
 		"only a BOM and a CRLF":    {Manifests, fileWith(t, "\ufeff\r\n"), ErrEmpty, 0},
@@ -203,6 +207,9 @@ func FuzzRead(f *testing.F) {
 		for _, variant := range inputtest.Variants(seed) {
 			f.Add([]byte(variant))
 		}
+	}
+	for _, seed := range []string{bom + bom + "a", bom + "\xff\xfea\x00", "\xff\xfe\xff\xfea\x00", "\xff\xfe\x00\xd8", "a\x00\r\x00"} {
+		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, stored []byte) {
 		if once := normalize(stored); !bytes.Equal(once, normalize(once)) {

@@ -38,11 +38,15 @@ func (r record) value(i int) string {
 	return ""
 }
 
+var errNotUTF8 = errors.New("is not UTF-8 text: save the table as CSV in UTF-8")
+
 // damage returns an error if the value that a person entered is lost.
 func damage(value string) error {
 	switch {
 	case strings.Contains(value, "\n"): // two stray quotes can enclose other rows
 		return errors.New("has multiple lines: fix the quotes there, or write it on one line")
+	case strings.Contains(value, undecoded):
+		return errNotUTF8
 	case rounded.MatchString(value):
 		return fmt.Errorf("is %q: the spreadsheet has rounded it; format the column as text, enter the value again, and save", value)
 	case failedFormula.MatchString(value):

@@ -106,10 +106,14 @@ func find(columns []column, heading string) int {
 	return slices.IndexFunc(columns, func(c column) bool { return plain(c.Heading) == plain(heading) })
 }
 
+func (c column) hasUndecodedHeading() bool { return strings.Contains(c.Heading, undecoded) }
+
 // check returns an error if the options name a column or a field that they cannot use.
 func (o Options) check(columns []column) error {
 	for _, heading := range slices.Concat(slices.Sorted(maps.Keys(o.Columns)), slices.Sorted(maps.Keys(o.Where))) {
 		switch field := o.Columns[heading]; {
+		case find(columns, heading) < 0 && slices.ContainsFunc(columns, column.hasUndecodedHeading):
+			return fmt.Errorf("no column has the heading %q, and one heading %w", heading, errNotUTF8)
 		case find(columns, heading) < 0:
 			return fmt.Errorf("no column has the heading %q: spell it as in the table", heading)
 		case field == "":

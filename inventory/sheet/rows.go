@@ -40,8 +40,8 @@ var (
 
 // add adds a row of the table as a machine, unless it is none.
 func (t *Table) add(r record, columns []column, o Options) error {
-	if !r.chosen(columns, o.Where) || r.repeats(columns) {
-		return nil
+	if chosen, err := r.chosen(columns, o.Where); !chosen || r.repeats(columns) {
+		return err
 	}
 	row, err := r.machine(columns)
 	if len(row.Headings) == 0 {
@@ -69,15 +69,20 @@ func (t *Table) add(r record, columns []column, o Options) error {
 func (c column) identifies() bool { return slices.Contains(identifying, c.Field) }
 
 // chosen reports whether the row has one of the wanted values in each of the columns.
-func (r record) chosen(columns []column, where map[string][]string) bool {
+func (r record) chosen(columns []column, where map[string][]string) (bool, error) {
+	var unreadable error
+
 	for heading, wanted := range where {
 		c := columns[find(columns, heading)]
 		value := tidy(c.Field, r.value(c.index))
-		if !slices.ContainsFunc(wanted, func(w string) bool { return strings.EqualFold(tidy(c.Field, w), value) }) {
-			return false
+		switch {
+		case strings.Contains(value, undecoded): // it may be the wanted value
+			unreadable = fmt.Errorf("line %d: %s %w", r.line, c.Heading, errNotUTF8)
+		case !slices.ContainsFunc(wanted, func(w string) bool { return strings.EqualFold(tidy(c.Field, w), value) }):
+			return false, nil
 		}
 	}
-	return true
+	return unreadable == nil, unreadable
 }
 
 // repeats reports whether the row has the headings again, as above each rack of a long list.

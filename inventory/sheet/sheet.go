@@ -1,5 +1,5 @@
 // Package sheet reads machines from a table that a spreadsheet has saved. It accepts the usual
-// separators, encodings and headings.
+// separators and headings.
 package sheet
 
 import (
@@ -11,10 +11,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
-	utf "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Table is the content of a file.
@@ -88,7 +87,10 @@ func (o Options) Read(raw []byte) (Table, error) {
 	return Table{}, errors.New("it has no machines below its headings: fill it in, and save it again")
 }
 
-// decode converts the text of a file from UTF-8, UTF-16 or the encoding of Windows.
+// undecoded stands for bytes of another encoding. They only matter in a cell that is used.
+const undecoded = "\ufffd"
+
+// decode converts the text of a file from UTF-8, or from UTF-16 with a byte order mark.
 func decode(raw []byte) (string, error) {
 	switch {
 	case len(raw) > MaxBytes:
@@ -96,22 +98,16 @@ func decode(raw []byte) (string, error) {
 	case bytes.HasPrefix(raw, []byte("PK\x03\x04")), bytes.HasPrefix(raw, []byte{0xd0, 0xcf, 0x11, 0xe0}):
 		return "", errors.New("it is a workbook: save its sheet as CSV, and import that")
 	}
-	from := utf.UTF8BOM
-	switch half := bytes.Count(raw, []byte{0}) > len(raw)/4; {
-	case bytes.HasPrefix(raw, []byte{0xff, 0xfe}), bytes.HasPrefix(raw, []byte{0xfe, 0xff}), half:
-		from = utf.UTF16(utf.LittleEndian, utf.UseBOM)
-		if half && raw[0] != 0xff && raw[0] != 0xfe {
-			from = utf.UTF16(utf.LittleEndian, utf.IgnoreBOM)
-		}
-	case !utf8.Valid(raw):
-		from = charmap.Windows1252
+
+	decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), raw)
+	if err != nil || bytes.IndexByte(decoded, 0) >= 0 {
+		return "", errors.New("it is neither UTF-8 text nor UTF-16 with a byte order mark: save it as CSV in UTF-8")
 	}
-	text, err := from.NewDecoder().Bytes(raw)
-	if err != nil {
-		return "", fmt.Errorf("its text cannot be decoded: %w; save it as CSV in UTF-8", err)
-	}
+
+	text := strings.ToValidUTF8(string(decoded), undecoded)
+
 	// Spreadsheets on a Mac can end rows with a carriage return, and lines within a cell with a line feed.
-	return strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n").Replace(string(text)), nil
+	return strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n").Replace(text), nil
 }
 
 type record struct {

@@ -25,7 +25,7 @@ func TestATableIsReadHoweverItWasSaved(t *testing.T) {
 		"semicolons":              strings.ReplaceAll(comma, ",", ";"),
 		"tabs in UTF-16":          utf16,
 		"a byte order mark":       "\ufeff" + comma,
-		"Windows' encoding":       strings.ReplaceAll(comma, "ö", "\xf6"),
+		"Latin-1 in a remark":     strings.ReplaceAll(comma, "ö", "\xf6"),
 		"Windows' line ends":      strings.ReplaceAll(comma, "\n", "\r\n"),
 		"an old Mac's line ends":  strings.ReplaceAll(comma, "\n", "\r"),
 		"and a cell of two lines": strings.ReplaceAll(strings.ReplaceAll(comma, "\n", "\r"), "Jörg", "\"a\nb\""),
@@ -57,14 +57,29 @@ func TestWhatCannotBeMeantIsToldByItsLine(t *testing.T) {
 		"ip,mask\n10.0.0.1/16,255.255.0.0\n10.0.0.2/24,255.255.0.0\n": "line 3: ip ends with /24",
 		"name,serial\na,#REF!\n":                                      "line 2: serial",
 		"PK\x03\x04…":                                                 "it is a workbook",
+		"name,site\na,Bonn\nb,K\xf6ln\n":                              "line 3: site is not UTF-8",
+		"n\x00a\x00m\x00e\x00\n\x00a\x00":                             "byte order mark",
 		"colour,size\nred,2\n":                                        "known headings",
 		"name,serial\n":                                               "no machines",
 		"":                                                            "known headings",
-		"name,serial\n" + strings.Repeat("a,b\n", maxRows+9): "line 50002",
-		strings.Repeat("x", MaxBytes+1):                      "split it",
+		"name,serial\n" + strings.Repeat("a,b\n", maxRows+9):          "line 50002",
+		strings.Repeat("x", MaxBytes+1):                               "split it",
 	} {
 		if _, err := Read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.30q: error %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestAnOptionDoesNotSilentlyMissWhatIsNotUTF8(t *testing.T) {
+	t.Parallel()
+	const table = "name,owner,Ger\xe4t\na,J\xf6rg,S1\n"
+	for want, options := range map[string]Options{
+		"line 2: owner is not UTF-8": {Where: map[string][]string{"owner": {"Jörg"}}},
+		"heading is not UTF-8":       {Columns: map[string]string{"Gerät": "serial"}},
+	} {
+		if _, err := options.Read([]byte(table)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("error %v, want %q", err, want)
 		}
 	}
 }
@@ -116,6 +131,7 @@ func valuesOf(t Table) (values []string) {
 func FuzzRead(f *testing.F) {
 	f.Add([]byte("name,ip\na,10.0.0.1\n"))
 	f.Add([]byte("\xff\xfen\x00a\x00m\x00e\x00"))
+	f.Add([]byte("name,site\na,K\xf6ln\n"))
 	f.Add([]byte("name;\"serial\nx"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		table, err := Read(raw)
@@ -125,6 +141,11 @@ func FuzzRead(f *testing.F) {
 		for _, r := range table.Rows {
 			if len(r.Values)+len(r.MACs) == 0 || r.Line < 1 {
 				t.Errorf("an empty machine in line %d", r.Line)
+			}
+			for field, value := range r.Values {
+				if strings.ContainsAny(value, undecoded+"\x00") {
+					t.Errorf("%s is %q", field, value)
+				}
 			}
 		}
 	})

@@ -7,7 +7,6 @@ import (
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
 )
 
 // Variants returns a text as other editors and shells save it, by name.
@@ -15,10 +14,8 @@ func Variants(text string) map[string]string {
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	variants := map[string]string{"BOM": "\ufeff" + text, "CRLF": crlf, "CR": strings.ReplaceAll(text, "\n", "\r"), "BOM and CRLF": "\ufeff" + crlf}
 	for name, e := range map[string]encoding.Encoding{
-		"PowerShell 5":         unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
-		"UTF-16BE":             unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
-		"UTF-16LE without BOM": unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
-		"UTF-32LE":             utf32.UTF32(utf32.LittleEndian, utf32.UseBOM),
+		"PowerShell 5": unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+		"UTF-16BE":     unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
 	} {
 		variants[name], _ = e.NewEncoder().String(crlf) // all of Unicode has these encodings
 	}
