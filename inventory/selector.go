@@ -25,6 +25,7 @@ const selectorForm = "use a value like role=worker,zone!=b,rack in (r1,r2),!spar
 
 // ParseSelector parses a label selector in the syntax of kubectl. Commas separate the conditions:
 // "key=value", "key==value", "key!=value", "key", "!key", "key in (a,b)" and "key notin (a,b)".
+// labels.Parse of Kubernetes cannot do this, because it refuses labels that an inventory may have, such as site=Köln.
 func ParseSelector(text string) (Selector, error) {
 	parts, err := splitConditions(text)
 	if err != nil {

@@ -27,6 +27,16 @@ func TestSelector(t *testing.T) {
 	}
 }
 
+func TestASelectorFindsLabelsThatKubernetesRefuses(t *testing.T) {
+	t.Parallel()
+	labels := map[string]string{"site": "Köln", "place": "r07/u12", "room": "Hall 2", "owner": "ops@example.com", "größe": "2"}
+	for _, text := range []string{"site=Köln", "place=r07/u12", "room in (Hall 1, Hall 2)", "owner=ops@example.com", "größe=2"} {
+		if s, err := inventory.ParseSelector(text); err != nil || !s.Matches(labels) {
+			t.Errorf("%s does not match: %v", text, err)
+		}
+	}
+}
+
 func TestSelectorRefuses(t *testing.T) {
 	t.Parallel()
 	const form = "… role=worker,zone!=b,rack in (r1,r2),!spare"
