@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc/internal/ipmi"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // Kinds of errors, for errors.Is. The text of a returned error names the BMC, the operation, and
@@ -357,8 +358,5 @@ func lastOf(id string) string { return id[strings.LastIndexByte(id, '.')+1:] }
 // oneLine joins white space and cuts the text at a length in bytes, without splitting a character.
 func oneLine(s string, limit int) string {
 	s = strings.Join(strings.Fields(strings.ToValidUTF8(s, "")), " ")
-	if len(s) > limit {
-		s = strings.ToValidUTF8(s[:limit], "") + "…"
-	}
-	return s
+	return wording.Clip(s, limit)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 
@@ -26,7 +27,7 @@ type problem struct {
 func wrong(rule Rule, hint, format string, args ...any) *problem {
 	for i, arg := range args {
 		if value, ok := arg.(string); ok {
-			args[i] = clip(value)
+			args[i] = wording.Excerpt(value)
 		}
 	}
 	return &problem{rule: rule, message: fmt.Sprintf(format, args...), hint: hint}

@@ -8,6 +8,7 @@ import (
 	"regexp"
 
 	"github.com/talos-provision/provision/internal/input/bmcaddr"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 var envPattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
@@ -36,7 +37,7 @@ func checkFingerprint(v string) *problem {
 func DecodeFingerprint(v string) ([sha256.Size]byte, error) {
 	sum, ok := bmcaddr.ParseFingerprint(v)
 	if !ok {
-		return [sha256.Size]byte{}, fmt.Errorf("%q is not a SHA-256: write 64 hex digits or 44 characters of base64", clip(v))
+		return [sha256.Size]byte{}, fmt.Errorf("%q is not a SHA-256: write 64 hex digits or 44 characters of base64", wording.Excerpt(v))
 	}
 	return sum, nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/config/legacy"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // The fields with a node's patches.
@@ -119,6 +120,6 @@ func formatOf(valid *regexp.Regexp, hint, what string) format {
 		if valid.MatchString(v) {
 			return nil
 		}
-		return wrong(RuleInvalid, hint, "%q is not %s", clip(v), what)
+		return wrong(RuleInvalid, hint, "%q is not %s", wording.Excerpt(v), what)
 	}, pattern(valid.String())}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // The fields with a node's values for templates.
@@ -151,7 +152,7 @@ func (p *parser) dataMapping(node *yaml.Node, path string) Data {
 	values := make(Data, len(node.Content)/2)
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key := resolve(node.Content[i])
-		below := path + "." + clip(key.Value)
+		below := path + "." + wording.Excerpt(key.Value)
 		switch _, twice := values[key.Value]; {
 		case key.Kind != yaml.ScalarNode:
 			p.drop(at(key, RuleSyntax, path, "a key is not a string", "write lines like \"subnet: 10.20.0.0/24\""))

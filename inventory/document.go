@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 func at(node *yaml.Node, rule Rule, field, message, hint string) Finding {
@@ -35,17 +35,8 @@ func describe(node *yaml.Node) string {
 	case yaml.MappingNode:
 		return "a mapping"
 	default:
-		return fmt.Sprintf("the string %q", clip(node.Value))
+		return fmt.Sprintf("the string %q", wording.Excerpt(node.Value))
 	}
-}
-
-// clip shortens a value for a message.
-func clip(s string) string {
-	const longest = 80
-	if len(s) <= longest {
-		return s
-	}
-	return strings.ToValidUTF8(s[:longest], "") + "…"
 }
 
 // inputRules has the rule for each cause of the reader's errors.

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // maxHosts limits the number of names in one list.
@@ -25,10 +27,10 @@ func ParseHostlist(hosts string) ([]string, error) {
 	for _, item := range items {
 		expanded, err := expand(item)
 		if err != nil {
-			return nil, fmt.Errorf("host list %q: %w", clip(hosts), err)
+			return nil, fmt.Errorf("host list %q: %w", wording.Excerpt(hosts), err)
 		}
 		if len(names)+len(expanded) > maxHosts {
-			return nil, fmt.Errorf("host list %q expands to more than %d names: use * or --cluster", clip(hosts), maxHosts)
+			return nil, fmt.Errorf("host list %q expands to more than %d names: use * or --cluster", wording.Excerpt(hosts), maxHosts)
 		}
 		for _, name := range expanded {
 			if !seen[name] {
@@ -38,7 +40,7 @@ func ParseHostlist(hosts string) ([]string, error) {
 		}
 	}
 	if len(names) == 0 {
-		return nil, fmt.Errorf("host list %q has no name: use a value like node-[01-06,09]", clip(hosts))
+		return nil, fmt.Errorf("host list %q has no name: use a value like node-[01-06,09]", wording.Excerpt(hosts))
 	}
 	return names, nil
 }
@@ -58,11 +60,11 @@ func splitOutside(hosts string) ([]string, error) {
 			start = i + len(string(r))
 		}
 		if depth < 0 || depth > 1 {
-			return nil, fmt.Errorf("host list %q: the brackets do not match: use a value like node-[01-06,09]", clip(hosts))
+			return nil, fmt.Errorf("host list %q: the brackets do not match: use a value like node-[01-06,09]", wording.Excerpt(hosts))
 		}
 	}
 	if depth != 0 {
-		return nil, fmt.Errorf("host list %q: a bracket is not closed: use a value like node-[01-06,09]", clip(hosts))
+		return nil, fmt.Errorf("host list %q: a bracket is not closed: use a value like node-[01-06,09]", wording.Excerpt(hosts))
 	}
 	items = append(items, hosts[start:])
 	return slices.DeleteFunc(items, func(item string) bool { return item == "" }), nil
@@ -86,7 +88,7 @@ func expand(item string) ([]string, error) {
 			return nil, err
 		}
 		if len(names)*len(alternatives) > maxHosts {
-			return nil, fmt.Errorf("%q expands to more than %d names: use * or --cluster", clip(item), maxHosts)
+			return nil, fmt.Errorf("%q expands to more than %d names: use * or --cluster", wording.Excerpt(item), maxHosts)
 		}
 		names = suffixed(names, alternatives)
 	}
@@ -120,7 +122,7 @@ func ranges(list string) ([]string, error) {
 		last, err2 := number(high)
 		switch {
 		case err1 != nil || err2 != nil:
-			return nil, fmt.Errorf("%q is not a number or a range like 01-06", clip(item))
+			return nil, fmt.Errorf("%q is not a number or a range like 01-06", wording.Excerpt(item))
 		case last < first:
 			return nil, fmt.Errorf("%q is a descending range: use %s-%s", item, high, low)
 		case last-first+len(numbers) >= maxHosts:
@@ -137,7 +139,7 @@ func ranges(list string) ([]string, error) {
 func number(digits string) (int, error) {
 	const most = 9
 	if len(digits) > most || strings.ContainsFunc(digits, func(r rune) bool { return r < '0' || r > '9' }) {
-		return 0, fmt.Errorf("%q is not a number of at most %d digits", clip(digits), most)
+		return 0, fmt.Errorf("%q is not a number of at most %d digits", wording.Excerpt(digits), most)
 	}
 	return strconv.Atoi(digits)
 }

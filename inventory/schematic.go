@@ -7,6 +7,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/schematic"
 )
 
@@ -116,7 +117,7 @@ func (p *parser) keysFit(node *yaml.Node, s schema, path string) bool {
 	fits := true
 	first := make(map[string]int, len(node.Content)/2)
 	for i := 0; i+1 < len(node.Content); i += 2 {
-		key, below := node.Content[i], path+"."+clip(node.Content[i].Value)
+		key, below := node.Content[i], path+"."+wording.Excerpt(node.Content[i].Value)
 		property, known := s.Properties[key.Value]
 		line, twice := first[key.Value]
 		first[key.Value] = key.Line
@@ -144,5 +145,5 @@ func schematicOnce(n Node) Findings {
 		return nil
 	}
 	return n.report(RuleTwoSchematics, "schematicID", "remove one of them, or unset the inherited one with \"schematicID: null\" or \"schematic: null\"",
-		"%s has schematicID %s, but the ID of its schematic (%s) is %s", n.Name, clip(given.value.text), n.Origin(schematicPath), id)
+		"%s has schematicID %s, but the ID of its schematic (%s) is %s", n.Name, wording.Excerpt(given.value.text), n.Origin(schematicPath), id)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // SchematicReader returns the content of a schematic file. The name is absolute, or begins in the inventory's folder.
@@ -102,7 +103,7 @@ func (p *parser) readSchematicFile(val *yaml.Node, l *leaf) bool {
 		} else if withPath, ok := errors.AsType[*fs.PathError](err); ok {
 			problem = "cannot be read: " + withPath.Err.Error()
 		}
-		p.drop(at(val, RuleUnreadable, schematicPath, fmt.Sprintf("the schematic %s %s", clip(val.Value), problem),
+		p.drop(at(val, RuleUnreadable, schematicPath, fmt.Sprintf("the schematic %s %s", wording.Excerpt(val.Value), problem),
 			"create the file, or fix the path: a relative path is resolved from the file that contains it"))
 		return false
 	}

@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // Selection says which nodes are meant. A node must match all conditions. An empty Selection
@@ -100,7 +102,7 @@ func (t *Tree) selector(text string) (Selector, error) {
 		return nil, err
 	}
 	if key := selector.unknownKey(t.Nodes); key != "" {
-		return nil, fmt.Errorf("selector %q: no node has a label %s: %s", clip(text), key, meant(key, "labels", labelKeys(t.Nodes)))
+		return nil, fmt.Errorf("selector %q: no node has a label %s: %s", wording.Excerpt(text), key, meant(key, "labels", labelKeys(t.Nodes)))
 	}
 	return selector, nil
 }

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // Selector is a list of conditions on labels. All of them must be true.
@@ -35,7 +37,7 @@ func ParseSelector(text string) (Selector, error) {
 	for _, part := range parts {
 		c, err := parseCondition(strings.TrimSpace(part))
 		if err != nil {
-			return nil, fmt.Errorf("selector %q: %w", clip(text), err)
+			return nil, fmt.Errorf("selector %q: %w", wording.Excerpt(text), err)
 		}
 		selector = append(selector, c)
 	}
@@ -57,11 +59,11 @@ func splitConditions(text string) ([]string, error) {
 			start = i + 1
 		}
 		if depth < 0 || depth > 1 {
-			return nil, fmt.Errorf("selector %q: the parentheses do not match: %s", clip(text), selectorForm)
+			return nil, fmt.Errorf("selector %q: the parentheses do not match: %s", wording.Excerpt(text), selectorForm)
 		}
 	}
 	if depth != 0 {
-		return nil, fmt.Errorf("selector %q: a parenthesis is not closed: %s", clip(text), selectorForm)
+		return nil, fmt.Errorf("selector %q: a parenthesis is not closed: %s", wording.Excerpt(text), selectorForm)
 	}
 	return append(parts, text[start:]), nil
 }
@@ -69,13 +71,13 @@ func splitConditions(text string) ([]string, error) {
 func parseCondition(text string) (condition, error) {
 	m := selectorPattern.FindStringSubmatch(text)
 	if m == nil {
-		return condition{}, fmt.Errorf("%q is not a condition: %s", clip(text), selectorForm)
+		return condition{}, fmt.Errorf("%q is not a condition: %s", wording.Excerpt(text), selectorForm)
 	}
 	bang, key, operator, value, set, list := m[1], m[2], m[3], m[4], m[5], m[6]
 	c := condition{key: key, negated: bang != ""}
 	switch {
 	case bang != "" && operator+set != "":
-		return condition{}, fmt.Errorf("%q is not a condition: write %s!=%s or !%s", clip(text), key, value, key)
+		return condition{}, fmt.Errorf("%q is not a condition: write %s!=%s or !%s", wording.Excerpt(text), key, value, key)
 	case operator != "":
 		c.values, c.negated = []string{value}, operator == "!="
 	case set != "":

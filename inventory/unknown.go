@@ -7,11 +7,12 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input/yamlhint"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // unknownKey reports an unknown key without its value, because it may be a password.
 func unknownKey(key *yaml.Node, path, parent string) Finding {
-	word := clip(key.Value)
+	word := wording.Excerpt(key.Value)
 	if isSecret(key.Value) {
 		return clearPassword(key, path, parent+word)
 	}

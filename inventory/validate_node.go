@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // judge reports errors between the values of one node. Errors in single values were reported when
@@ -78,7 +80,7 @@ func hostnameIsLabel(n Node) Findings {
 		return nil
 	}
 	return Findings{{
-		Rule: RuleHostname, File: n.File, Field: "name", Message: fmt.Sprintf("%q is not a hostname", clip(n.Name)),
+		Rule: RuleHostname, File: n.File, Field: "name", Message: fmt.Sprintf("%q is not a hostname", wording.Excerpt(n.Name)),
 		Hint: "name the file with lower-case letters, digits and hyphens, at most 63, like node-01.yaml",
 	}}
 }

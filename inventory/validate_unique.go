@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/input/bmcaddr"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 
@@ -213,7 +214,7 @@ func subject(n Node, field, value string) string {
 	case "bmc.address":
 		value = n.BMC.Address
 	}
-	return fmt.Sprintf("%s %s of %s", field, clip(strings.TrimSpace(value)), n.Name)
+	return fmt.Sprintf("%s %s of %s", field, wording.Excerpt(strings.TrimSpace(value)), n.Name)
 }
 
 // reference names another node with its place.

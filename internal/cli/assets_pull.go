@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/host"
 	"github.com/talos-provision/provision/pxe/assets"
@@ -136,11 +137,7 @@ func (r *assetsRun) fetch(ctx context.Context, ref assets.Ref) asset {
 
 // shortName names a file for a person, with the beginning of its schematic.
 func shortName(ref assets.Ref) string {
-	schematic := ref.Schematic
-	if len(schematic) > 8 {
-		schematic = schematic[:8] + "…"
-	}
-	return ref.Name + " " + ref.Version + " " + schematic
+	return ref.Name + " " + ref.Version + " " + wording.Clip(ref.Schematic, 8)
 }
 
 // printPulled prints the result for each file. It returns an error if one of them failed.

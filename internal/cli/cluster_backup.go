@@ -10,7 +10,6 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/internal/backup/agekeys"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/owner"
@@ -182,7 +181,7 @@ func (a *app) withBackups(ctx context.Context, doing string, command func(contex
 		defer inBackground(ctx, func(ctx context.Context) {
 			began := time.Now()
 			for pause := 2 * time.Second; clock.Sleep(ctx, pause) == nil; pause = silence {
-				say(a.errOut, "%s %s (%s) ...\n", doing, a.flags.cluster, board.Span(time.Since(began)))
+				say(a.errOut, "%s %s (%s) ...\n", doing, a.flags.cluster, wording.Span(time.Since(began)))
 			}
 		})()
 		return command(ctx, d)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/shown"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
@@ -207,9 +208,7 @@ func writeDiffBlock(text *strings.Builder, diffs []health.ConfigDiff, limit int)
 		if strings.ContainsRune("#@!", rune(l.mark)) {
 			ofKey = 0
 		}
-		if line = shown.Line(line); len(line) > widest {
-			line = strings.ToValidUTF8(line[:widest], "") + "…"
-		}
+		line = wording.Clip(shown.Line(line), widest)
 		switch isFull = isFull || text.Len()+block.Len()+len(line)+frame > limit; {
 		case isFull || ofKey > mostPerKey+1:
 			left++

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -52,7 +52,7 @@ func (h *heartbeat) due(at time.Time) string {
 		return ""
 	}
 	h.spoke = at
-	return at.Local().Format(time.TimeOnly) + "  still running " + board.Span(at.Sub(h.began)) + ": " + h.sentence()
+	return at.Local().Format(time.TimeOnly) + "  still running " + wording.Span(at.Sub(h.began)) + ": " + h.sentence()
 }
 
 // beat calls line with each line that is due, until ctx ends.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 )
 
@@ -88,7 +88,7 @@ func historyRow(p store.Past) []string {
 	}
 	took := "-"
 	if !p.Finished.IsZero() {
-		took = board.Span(p.Finished.Sub(p.Started))
+		took = wording.Span(p.Finished.Sub(p.Started))
 	}
 	return []string{
 		p.Started.Local().Format(time.DateTime), p.Cluster, strings.TrimSpace(what + " " + p.Target), p.Outcome,

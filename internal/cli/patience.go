@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/cmd/provision/shown"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // The intervals at which a command tells that it still works. A line on a terminal is replaced every
@@ -52,7 +52,7 @@ func (a *app) tellProgress(done <-chan struct{}, text func() string) {
 		now := text()
 		switch {
 		case terminal != nil:
-			a.showProgress(terminal, strings.TrimSpace(now+"  "+board.Span(time.Since(began))))
+			a.showProgress(terminal, strings.TrimSpace(now+"  "+wording.Span(time.Since(began))))
 			continue
 		case now != "":
 			a.note("%s", now)

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -80,7 +80,7 @@ func age(t, now time.Time) string {
 	if t.IsZero() {
 		return "-"
 	}
-	return board.Span(now.Sub(t))
+	return wording.Span(now.Sub(t))
 }
 
 // statusRows returns the rows of `describe` about what is true now.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -39,7 +39,7 @@ func (o outcome) print(w io.Writer) {
 	if n := len(o.Unfinished); n > 0 {
 		say(w, ", %d not finished", n)
 	}
-	say(w, "\nIt took %s. %s\n", board.Span(o.took), o.next())
+	say(w, "\nIt took %s. %s\n", wording.Span(o.took), o.next())
 }
 
 // next returns a sentence with the command that is useful now.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -77,19 +78,11 @@ func usualText(u *store.Usual) string {
 	if u == nil {
 		return ""
 	}
-	text := "usually " + roundSpan(time.Duration(u.Seconds)*time.Second)
+	text := "usually " + wording.Estimate(time.Duration(u.Seconds)*time.Second)
 	if u.Late {
 		text = "LATE, " + text
 	}
 	return text
-}
-
-// roundSpan returns a duration as people say it, such as "40 s" or "4 min".
-func roundSpan(d time.Duration) string {
-	if d < 90*time.Second {
-		return fmt.Sprintf("%d s", int(d.Seconds()))
-	}
-	return fmt.Sprintf("%d min", int(d.Round(time.Minute).Minutes()))
 }
 
 // look returns the state of the work, and the holds.

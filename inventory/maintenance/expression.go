@@ -10,6 +10,8 @@ import (
 	"cel.dev/cel-go/cel"
 	"cel.dev/cel-go/common/ast"
 	"cel.dev/cel-go/common/types"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // Expression is a condition in CEL (https://cel.dev) on an object of Kubernetes.
@@ -147,8 +149,5 @@ func pathOf(x ast.Expr) string {
 
 // Shortened is the beginning of a long text.
 func Shortened(text string) string {
-	if runes := []rune(text); len(runes) > maxShown {
-		return string(runes[:maxShown]) + "…"
-	}
-	return text
+	return wording.Clip(text, maxShown)
 }

@@ -17,6 +17,7 @@ import (
 	githttp "github.com/go-git/go-git/v5/plumbing/transport/http"
 
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 const (
@@ -138,8 +139,5 @@ func clean(text string, secrets []string) string {
 		return r
 	}, strings.ToValidUTF8(text, "?"))
 	const longest = 300
-	if len(text) > longest {
-		text = strings.ToValidUTF8(text[:longest], "") + "…"
-	}
-	return text
+	return wording.Clip(text, longest)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 )
 
@@ -29,7 +30,9 @@ type Change struct {
 func (c Change) IsNew() bool { return c.Before == nil }
 
 // Diff returns the change in the format of diff -u.
-func (c Change) Diff() string { return Diff(c.File, input.Editable(c.Before), c.After) }
+func (c Change) Diff() string {
+	return wording.Diff(c.File, string(input.Editable(c.Before)), string(c.After), wording.UsualContext)
+}
 
 // changes makes the text of every file. A file to which fields cannot be added is a conflict.
 func (d *decider) changes() ([]Change, error) {

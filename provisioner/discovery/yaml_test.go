@@ -121,18 +121,3 @@ func FuzzAddFields(f *testing.F) {
 		}
 	})
 }
-
-func TestDiff(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct{ name, before, after, want string }{
-		{"new", "", "a\nb\n", "--- /dev/null\n+++ f\n@@ -0,0 +1,2 @@\n+a\n+b\n"},
-		{"in the middle", "1\n2\n3\n4\n5\n6\n7\n8\n", "1\n2\n3\n4\nx\n5\n6\n7\n8\n", "--- f\n+++ f\n@@ -2,6 +2,7 @@\n 2\n 3\n 4\n+x\n 5\n 6\n 7\n"},
-		{"no line break", "a", "a\nb\n", "--- f\n+++ f\n@@ -1 +1,2 @@\n-a\n\\ No newline at end of file\n+a\n+b\n"},
-		{"two far apart", "1\n2\n3\n4\n5\n6\n7\n8\n9\n", "x\n1\n2\n3\n4\n5\n6\n7\n8\n9\ny\n", "--- f\n+++ f\n@@ -1,3 +1,4 @@\n+x\n 1\n 2\n 3\n@@ -7,3 +8,4 @@\n 7\n 8\n 9\n+y\n"},
-		{"two near", "1\n2\n3\n", "x\n1\n2\n3\ny\n", "--- f\n+++ f\n@@ -1,3 +1,5 @@\n+x\n 1\n 2\n 3\n+y\n"},
-	} {
-		if diff := cmp.Diff(tc.want, Diff("f", []byte(tc.before), []byte(tc.after))); diff != "" {
-			t.Errorf("%s: %s", tc.name, diff)
-		}
-	}
-}

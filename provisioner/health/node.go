@@ -5,6 +5,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -102,8 +103,5 @@ func unreachable(seen talos.Running) string {
 // ShortSchematic returns the first characters of a schematic, by which people tell them apart.
 func ShortSchematic(schematic string) string {
 	const digits = 8
-	if len(schematic) <= digits {
-		return schematic
-	}
-	return schematic[:digits] + "…"
+	return wording.Clip(schematic, digits)
 }

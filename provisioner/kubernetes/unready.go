@@ -11,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // explainUnready says why a pod is not Ready. It quotes neither logs nor termination messages, in which an application may
@@ -64,10 +66,6 @@ func lastSeen(event *corev1.Event) time.Time {
 
 // shorten makes a message of Kubernetes fit into one line of ours.
 func shorten(message string) string {
-	const mostRunes = 300
-	line := []rune(strings.Join(strings.Fields(message), " "))
-	if len(line) > mostRunes {
-		return string(line[:mostRunes]) + "…"
-	}
-	return string(line)
+	const longest = 300
+	return wording.Clip(strings.Join(strings.Fields(message), " "), longest)
 }

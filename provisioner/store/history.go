@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // Past is a run or an upgrade in the history of its cluster.
@@ -104,9 +105,7 @@ const maxPastError = 1000
 // run, and keeps the newest fifty runs. By, Started, Commit, After and Wiped keep their stored values, because a
 // run that another process continues is still the same run.
 func (s *Store) SavePast(p Past) error {
-	if len(p.Error) > maxPastError {
-		p.Error = strings.ToValidUTF8(p.Error[:maxPastError], "") + "…"
-	}
+	p.Error = wording.Clip(p.Error, maxPastError)
 	p.Commit.Author, p.Commit.Subject = plainLine(p.Commit.Author), plainLine(p.Commit.Subject)
 	err := s.db.update(func(tx writer) error {
 		var all []Past

@@ -14,6 +14,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // Failure is a Talos controller whose last attempt has failed, or a task that has stopped the boot sequence. Neither shows
@@ -136,10 +138,7 @@ var routeDump = regexp.MustCompile(`, message \{Family:.*\bDst:(\S+) .*Gateway:(
 
 // condense returns one short line.
 func condense(text string) string {
-	if text = strings.Join(strings.Fields(text), " "); len(text) > longestFailure {
-		return strings.ToValidUTF8(text[:longestFailure], "") + "…"
-	}
-	return text
+	return wording.Clip(strings.Join(strings.Fields(text), " "), longestFailure)
 }
 
 // readBootTasks reads up to a megabyte, and a control plane is booting for as long as it waits for the others. So it leaves

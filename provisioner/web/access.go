@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/util/sudo"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // sudoHeader has the user behind sudo. It only counts on the socket, where the kernel says who sends it.
@@ -107,7 +108,7 @@ func (s *Server) byCertificate(creds *credentials, chain []*x509.Certificate) (c
 	known := caller{role: s.opts.roleOf(cert), name: "certificate " + name, lifetime: creds.authorities.lifetime}
 	if known.role == roleNone {
 		return known, &Error{
-			Code: CodeForbidden, Message: fmt.Sprintf("the certificate of %q is valid, but has no role", clip(name)),
+			Code: CodeForbidden, Message: fmt.Sprintf("the certificate of %q is valid, but has no role", wording.Clip(name, maxQuoted)),
 			Hint: "add its name to admin.admins or admin.readers of the daemon",
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"net/http/pprof"
 	"reflect"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // handler answers a call, by answer or by write.
@@ -77,7 +79,7 @@ func accepts[In request, Out any](act func(*Server, *call, In) (Out, error)) han
 		}
 		for name, value := range fieldsOf(r) {
 			if !value.IsZero() {
-				c.note(name, clip(fmt.Sprint(value.Interface())))
+				c.note(name, wording.Clip(fmt.Sprint(value.Interface()), maxQuoted))
 			}
 		}
 		return act(s, c, r)

@@ -10,6 +10,8 @@ import (
 	"path"
 	"strings"
 	"time"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // pagePolicy allows the dashboard's pages to load their own files only, and no inline scripts.
@@ -79,7 +81,7 @@ func (s *Server) admitPage(w http.ResponseWriter, c *call, control *http.Respons
 	case http.MethodPost:
 	default:
 		w.Header().Set("Allow", "GET, HEAD, POST")
-		return &Error{Code: CodeMethod, Message: "a page does not support " + clip(c.Method), Hint: "use GET or POST"}
+		return &Error{Code: CodeMethod, Message: "a page does not support " + wording.Clip(c.Method, maxQuoted), Hint: "use GET or POST"}
 	}
 	// A browser sends cookies and certificates even if the page of another site sends the form.
 	if err := http.NewCrossOriginProtection().Check(c.Request); err != nil {

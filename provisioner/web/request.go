@@ -15,6 +15,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/install"
 )
 
@@ -34,7 +35,7 @@ func readRequest[T request](body []byte) (r T, err error) {
 			continue
 		}
 		if text := value.String(); value.Kind() == reflect.String && (!utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl)) {
-			return r, Invalid(fmt.Errorf("%s: %q contains a control character", name, clip(text)), "write it on one line")
+			return r, Invalid(fmt.Errorf("%s: %q contains a control character", name, wording.Clip(text, maxQuoted)), "write it on one line")
 		}
 	}
 	return r, r.check()
@@ -156,11 +157,5 @@ func acceptsSSE(header http.Header) bool {
 	return strings.Contains(strings.Join(header.Values("Accept"), ","), sseType)
 }
 
-// clip shortens a text for errors and logs.
-func clip(text string) string {
-	const most = 100
-	if len(text) <= most {
-		return text
-	}
-	return text[:most] + "..."
-}
+// maxQuoted limits the text of a client in errors and logs.
+const maxQuoted = 100

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // A chat message has at most maxLines changes, with at most maxText characters each. The chat would
@@ -91,8 +92,5 @@ func plain(what, why string) string {
 	if why != "" {
 		what += ": " + why
 	}
-	if letters := []rune(what); len(letters) > maxText {
-		what = string(letters[:maxText]) + "…"
-	}
-	return slackEscapes.Replace(what)
+	return slackEscapes.Replace(wording.Clip(what, maxText))
 }

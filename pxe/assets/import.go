@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // ImportOptions describe files whose path does not say what they are.
@@ -109,7 +111,7 @@ func refOf(path string, o ImportOptions) (Ref, error) {
 		name = alias
 	}
 	if _, ok := names[name]; !ok {
-		return Ref{}, fmt.Errorf("%s is not the name of a boot file; expected one of %s, vmlinuz-amd64 and vmlinuz-arm64", clip(name), strings.Join(Names(), ", "))
+		return Ref{}, fmt.Errorf("%q is not the name of a boot file; expected one of %s, vmlinuz-amd64 and vmlinuz-arm64", wording.Excerpt(name), strings.Join(Names(), ", "))
 	}
 	if len(parts) >= 3 {
 		ref := Ref{Schematic: parts[len(parts)-3], Version: parts[len(parts)-2], Name: name}
@@ -119,7 +121,7 @@ func refOf(path string, o ImportOptions) (Ref, error) {
 	}
 	ref := Ref{Schematic: o.Schematic, Version: o.Version, Name: name}
 	if o.Schematic == "" || o.Version == "" {
-		return Ref{}, fmt.Errorf("%s is not at <schematic>/<version>/%s; specify its schematic and version", clip(path), name)
+		return Ref{}, fmt.Errorf("%q is not at <schematic>/<version>/%s; specify its schematic and version", wording.Excerpt(path), name)
 	}
 	return ref, ref.Validate()
 }

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // maxVersion keeps a path component far below NAME_MAX.
@@ -28,13 +30,13 @@ type Ref struct {
 // and in a URL.
 func (r Ref) Validate() error {
 	if len(r.Schematic) != 64 || strings.Trim(r.Schematic, "0123456789abcdef") != "" {
-		return fmt.Errorf("schematic %s is not 64 lower-case hex digits; use the ID that the Image Factory shows for the schematic", clip(r.Schematic))
+		return fmt.Errorf("schematic %q is not 64 lower-case hex digits; use the ID that the Image Factory shows for the schematic", wording.Excerpt(r.Schematic))
 	}
 	if len(r.Version) > maxVersion || !versionForm.MatchString(r.Version) {
-		return fmt.Errorf("version %s is not of the form v1.14.1; write the Talos version with its v and all three numbers", clip(r.Version))
+		return fmt.Errorf("version %q is not of the form v1.14.1; write the Talos version with its v and all three numbers", wording.Excerpt(r.Version))
 	}
 	if _, ok := names[r.Name]; !ok {
-		return fmt.Errorf("%s is not a boot file; expected one of %s", clip(r.Name), strings.Join(Names(), ", "))
+		return fmt.Errorf("%q is not a boot file; expected one of %s", wording.Excerpt(r.Name), strings.Join(Names(), ", "))
 	}
 	return nil
 }
@@ -47,22 +49,9 @@ func (r Ref) String() string {
 
 // brief is for messages, where 8 hex digits of the schematic are enough.
 func (r Ref) brief() string {
-	schematic := r.Schematic
-	if len(schematic) > 8 {
-		schematic = schematic[:8] + "…"
-	}
-	return fmt.Sprintf("%s of Talos %s (schematic %s)", r.Name, r.Version, schematic)
+	return fmt.Sprintf("%s of Talos %s (schematic %s)", r.Name, r.Version, wording.Clip(r.Schematic, 8))
 }
 
 func (r Ref) path(dir string) string {
 	return filepath.Join(dir, r.Schematic, r.Version, r.Name)
-}
-
-// clip quotes text from a client, and cuts it to a length that fits into a log line.
-func clip(s string) string {
-	const most = 80
-	if len(s) > most {
-		return fmt.Sprintf("%q…", s[:most])
-	}
-	return fmt.Sprintf("%q", s)
 }

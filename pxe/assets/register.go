@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory/schematic"
 )
 
@@ -162,9 +163,9 @@ func register(ctx context.Context, client *http.Client, factory, id string, text
 	}
 	if answer.ID != id {
 		if stored, err := schematic.Parse([]byte(answer.Schematic)); err == nil && stored.Owner != "" && !bytes.HasPrefix(text, []byte("owner:")) {
-			return fmt.Errorf("the factory adds the account to the schematic, which changes its id to %s; add `owner: %s` to the schematic in the inventory", clip(answer.ID), clip(stored.Owner))
+			return fmt.Errorf("the factory adds the account to the schematic, which changes its id to %q; add `owner: %q` to the schematic in the inventory", wording.Excerpt(answer.ID), wording.Excerpt(stored.Owner))
 		}
-		return fmt.Errorf("the factory gives this schematic the id %s, here it was computed as %s; set schematicID to the factory's if it is the image that you want", clip(answer.ID), id)
+		return fmt.Errorf("the factory gives this schematic the id %q, here it was computed as %s; set schematicID to the factory's if it is the image that you want", wording.Excerpt(answer.ID), id)
 	}
 	return nil
 }

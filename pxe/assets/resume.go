@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // originSuffix marks the file beside a partial file that says where the part comes from.
@@ -214,7 +216,7 @@ func contentRange(text string) (first, total int64, err error) {
 	span, size, ok2 := strings.Cut(text, "/")
 	from, to, ok3 := strings.Cut(span, "-")
 	if !ok || !ok2 || !ok3 {
-		return 0, 0, fmt.Errorf("Content-Range %s is not of the form bytes 1-2/3", clip(text))
+		return 0, 0, fmt.Errorf("Content-Range %q is not of the form bytes 1-2/3", wording.Excerpt(text))
 	}
 	var last int64
 	var errs [3]error
@@ -225,7 +227,7 @@ func contentRange(text string) (first, total int64, err error) {
 		return 0, 0, err
 	}
 	if first < 0 || last != total-1 || first > last {
-		return 0, 0, fmt.Errorf("Content-Range %s does not go to the end", clip(text))
+		return 0, 0, fmt.Errorf("Content-Range %q does not go to the end", wording.Excerpt(text))
 	}
 	return first, total, nil
 }

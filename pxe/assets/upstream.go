@@ -12,6 +12,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // transientError marks failures that may pass.
@@ -114,7 +116,7 @@ func checkResponse(resp *http.Response, resumed bool) error {
 		return refusal(resp)
 	}
 	if encoding := resp.Header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
-		return fmt.Errorf("the response is encoded as %s, which was not requested; is there a proxy in the path?", clip(encoding))
+		return fmt.Errorf("the response is encoded as %q, which was not requested; is there a proxy in the path?", wording.Excerpt(encoding))
 	}
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")) // if the type cannot be read, the content decides
 	if pageTypes[kind] {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -271,7 +272,7 @@ func (f *Fleet) Sentence(now time.Time) string {
 	}
 	text := strings.Join(words, ", ")
 	if n, found := f.Longest(); found {
-		text += fmt.Sprintf("; longest: %s %s for %s", Clean(n.Name), n.State, Span(now.Sub(n.Since)))
+		text += fmt.Sprintf("; longest: %s %s for %s", Clean(n.Name), n.State, wording.Span(now.Sub(n.Since)))
 	}
 	return text
 }

@@ -1,29 +1,12 @@
 package board
 
 import (
-	"fmt"
 	"strings"
-	"time"
 
 	"charm.land/lipgloss/v2"
 
 	"github.com/talos-provision/provision/cmd/provision/shown"
 )
-
-// Span returns a duration in its two largest units, such as 45s, 2m31s, 1h02m and 5d04h.
-func Span(d time.Duration) string {
-	d = max(d, 0).Truncate(time.Second)
-	const day = 24 * time.Hour
-	switch {
-	case d < time.Minute:
-		return fmt.Sprintf("%ds", d/time.Second)
-	case d < time.Hour:
-		return fmt.Sprintf("%dm%02ds", d/time.Minute, d%time.Minute/time.Second)
-	case d < day:
-		return fmt.Sprintf("%dh%02dm", d/time.Hour, d%time.Hour/time.Minute)
-	}
-	return fmt.Sprintf("%dd%02dh", d/day, d%day/time.Hour)
-}
 
 // Clean returns text from a machine on one line and without control characters, as a cell of the board
 // needs it.

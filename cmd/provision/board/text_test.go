@@ -3,21 +3,8 @@ package board
 import (
 	"strings"
 	"testing"
-	"time"
 	"unicode"
 )
-
-func TestATimeIsToldInTheUnitsThatMatter(t *testing.T) {
-	t.Parallel()
-	for d, want := range map[time.Duration]string{
-		-time.Second: "0s", 0: "0s", 59*time.Second + 999*time.Millisecond: "59s", time.Minute: "1m00s", 151 * time.Second: "2m31s",
-		time.Hour - time.Second: "59m59s", time.Hour + 2*time.Minute: "1h02m", 24 * time.Hour: "1d00h", 124 * time.Hour: "5d04h",
-	} {
-		if got := Span(d); got != want {
-			t.Errorf("%v is %q, want %q", d, got, want)
-		}
-	}
-}
 
 func TestTextOfMachinesCommandsNoTerminal(t *testing.T) {
 	t.Parallel()

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize/english"
+
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // The widths of the columns after the name, without the spaces between them.
@@ -66,7 +68,7 @@ func (m *model) head(now time.Time) []string {
 
 // titleLine returns the title, and how long the work has taken.
 func (m *model) titleLine(now time.Time) string {
-	elapsed := Span(now.Sub(m.began))
+	elapsed := wording.Span(now.Sub(m.began))
 	switch s := m.source; {
 	case !s.Silent.IsZero():
 		elapsed = "no response since " + s.Silent.Local().Format(time.TimeOnly)
@@ -177,7 +179,7 @@ func (r *row) span(now time.Time) string {
 	if r.Since.IsZero() {
 		return ""
 	}
-	return Span(now.Sub(r.Since))
+	return wording.Span(now.Sub(r.Since))
 }
 
 // message returns the status text of a node, with a bar during a download.

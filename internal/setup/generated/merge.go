@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/aymanbagabas/go-udiff"
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/safety/reach"
+	"github.com/talos-provision/provision/internal/util/wording"
 )
 
 // changedIn returns the keys that a source has changed since the file was generated from it. Without an origin, these are the
@@ -116,7 +116,7 @@ func (f File) AddedEntries(present, generated reach.Allowed) reach.Allowed {
 
 // Diff returns how the settings of a new text differ from the file's, as a unified diff without the secrets.
 func (f File) Diff(text []byte, secrets []string) string {
-	diff := udiff.Unified(f.Path, f.Path, string(withoutHeader(f.Text)), string(withoutHeader(text)))
+	diff := wording.Diff(f.Path, string(withoutHeader(f.Text)), string(withoutHeader(text)), wording.UsualContext)
 	for _, secret := range slices.Backward(slices.Sorted(slices.Values(secrets))) { // one may begin with another
 		if secret != "" {
 			diff = strings.ReplaceAll(diff, secret, "[hidden]")

@@ -10,13 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/aymanbagabas/go-udiff"
-
 	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/setup/fileset"
 	"github.com/talos-provision/provision/internal/setup/protection"
 	"github.com/talos-provision/provision/internal/setup/sops"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -61,7 +60,7 @@ func (a *attempt) plan(ctx context.Context) (*Plan, error) {
 	}
 	for _, c := range changes { // they come last, so that the inventory never names a missing file
 		f := File{Path: shown(filepath.Join(a.Inventory, c.File)), Action: Change, before: c.Before, after: c.After}
-		if f.Diff = unified(f.Path, string(input.Editable(c.Before)), string(c.After), 0); c.IsNew() { // other lines may have a BMC's password
+		if f.Diff = wording.Diff(f.Path, string(input.Editable(c.Before)), string(c.After), 0); c.IsNew() { // other lines may have a BMC's password
 			f.Action = Create
 		}
 		p.Files = append(p.Files, f)
@@ -149,7 +148,7 @@ func (p *Plan) addFile(ctx context.Context, f File, like *file, before, after st
 	}
 	switch {
 	case like == nil || !like.Protected:
-		f.Diff = unified(f.Path, before, after, 3)
+		f.Diff = wording.Diff(f.Path, before, after, wording.UsualContext)
 	case like.stored != nil: // otherwise only a comment is left of it
 		f.Kinds = kindsOf(after)
 		if err := f.protectLike(ctx, like); err != nil {
@@ -204,17 +203,6 @@ func kindsOf(text string) (kinds []string) {
 		}
 	}
 	return kinds
-}
-
-func unified(path, before, after string, surrounding int) string {
-	nameOf := func(text string) string {
-		if text == "" {
-			return os.DevNull
-		}
-		return path
-	}
-	text, _ := udiff.ToUnified(nameOf(before), nameOf(after), before, udiff.Lines(before, after), surrounding) // the edits are of that text
-	return text
 }
 
 // Write writes all files or none. It takes them back unless they give the configs that were compared.

@@ -1,5 +1,5 @@
-// Package wording writes what the commands and the dashboard both tell a person: lists of nodes, and
-// command lines.
+// Package wording writes what the commands and the dashboard both tell a person: lists of nodes, command
+// lines, durations, excerpts and diffs.
 package wording
 
 import (

@@ -46,5 +46,5 @@ func (s *site) fail(w http.ResponseWriter, r *http.Request, err error) {
 }
 
 func (s *site) notFound(r *http.Request, _ Viewer) (page, error) {
-	return page{}, &web.Error{Code: web.CodeNotFound, Message: "There is no page at " + clip(r.URL.Path, maxText) + ".", Hint: "use the navigation above"}
+	return page{}, &web.Error{Code: web.CodeNotFound, Message: "There is no page at " + sanitize(r.URL.Path, maxText) + ".", Hint: "use the navigation above"}
 }

@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"github.com/talos-provision/provision/internal/input/bmcaddr"
+	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -43,10 +44,10 @@ func funcs(o Options, files checksums) template.FuncMap {
 
 		"number": number,
 		"plural": plural,
-		"text":   func(s string) string { return clip(s, maxText) },
-		"whole":  func(s string) string { return clip(s, maxError) },
-		"prose":  func(s string) template.HTML { return prose(commands(o.Flags).completeInline(clip(s, maxText))) },
-		"long":   func(s string) template.HTML { return prose(commands(o.Flags).completeInline(clip(s, maxError))) },
+		"text":   func(s string) string { return sanitize(s, maxText) },
+		"whole":  func(s string) string { return sanitize(s, maxError) },
+		"prose":  func(s string) template.HTML { return prose(commands(o.Flags).completeInline(sanitize(s, maxText))) },
+		"long":   func(s string) template.HTML { return prose(commands(o.Flags).completeInline(sanitize(s, maxError))) },
 		"first":  func(s string) string { line, _, _ := strings.Cut(s, "\n"); return line },
 		"rest":   func(s string) string { _, rest, _ := strings.Cut(s, "\n"); return rest },
 		"short":  func(s string) string { return firstOf(s, 12) },
@@ -111,40 +112,19 @@ func ago(d time.Duration) string {
 	if d < 0 {
 		return "just now"
 	}
-	return short(d) + " ago"
-}
-
-// short returns a duration in its one or two largest units.
-func short(d time.Duration) string {
-	s := int(d / time.Second)
-	switch {
-	case s < 60:
-		return fmt.Sprintf("%d s", max(s, 0))
-	case s < 3600:
-		return fmt.Sprintf("%d min", s/60)
-	case s < 86400:
-		return fmt.Sprintf("%d h %d min", s/3600, s/60%60)
-	}
-	return fmt.Sprintf("%d d %d h", s/86400, s/3600%24)
+	return wording.Duration(d) + " ago"
 }
 
 // took returns how long something took. Below an hour, it includes the seconds.
 func took(d time.Duration) string {
 	if d < time.Minute || d >= time.Hour {
-		return short(d)
+		return wording.Duration(d)
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%d min %d s", d/time.Minute, d%time.Minute/time.Second), " 0 s")
 }
 
-// usually returns a median duration. Above two minutes, it is rounded to minutes, because it is not
-// exact.
-func usually(seconds int) string {
-	d := time.Duration(seconds) * time.Second
-	if d >= 2*time.Minute {
-		d = d.Round(time.Minute)
-	}
-	return short(d)
-}
+// usually returns a median duration.
+func usually(seconds int) string { return wording.Estimate(time.Duration(seconds) * time.Second) }
 
 // bmcURL returns the URL of a BMC's web page, or "" if its address has none.
 func bmcURL(address string) string {
@@ -167,18 +147,13 @@ func firstOf(s string, most int) string {
 	return s
 }
 
-// clip makes a text from a machine safe to show. It shortens the text, and replaces invisible
+// sanitize makes a text from a machine safe to show. It shortens the text, and replaces invisible
 // characters and those that change the direction of writing.
-func clip(s string, most int) string {
-	short := firstOf(s, most)
-	cleaned := strings.Map(func(r rune) rune {
+func sanitize(s string, most int) string {
+	return strings.Map(func(r rune) rune {
 		if unicode.Is(unicode.Cf, r) || unicode.IsControl(r) && r != '\n' && r != '\t' {
 			return '\uFFFD'
 		}
 		return r
-	}, short)
-	if len(short) < len(s) {
-		cleaned += "…"
-	}
-	return cleaned
+	}, wording.Clip(s, len(firstOf(s, most))))
 }

@@ -107,7 +107,7 @@ func (s *site) nodes(now *snapshot, r *http.Request, v Viewer) (page, error) {
 	path := "/nodes"
 	if d.Cluster != "" {
 		if !slices.Contains(now.clusters, d.Cluster) {
-			return page{}, web.NotFound("There is no cluster named %s.", clip(d.Cluster, maxText))
+			return page{}, web.NotFound("There is no cluster named %s.", sanitize(d.Cluster, maxText))
 		}
 		p.title, p.section, path = d.Cluster, "fleet", clusterURL(d.Cluster)
 		past, err := s.pastRows(r, d.Cluster)

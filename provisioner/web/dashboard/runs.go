@@ -150,7 +150,7 @@ func (s *site) run(now *snapshot, r *http.Request, v Viewer) (page, error) {
 	} else if past.ID != "" {
 		return s.past(r, past, v)
 	} else {
-		return page{}, web.NotFound("There is no job %s. The history keeps the latest fifty of each cluster.", clip(id, maxText))
+		return page{}, web.NotFound("There is no job %s. The history keeps the latest fifty of each cluster.", sanitize(id, maxText))
 	}
 	d.By = cmp.Or(past.By, d.By) // the daemon only knows who asked this process
 	if past.Outcome == store.PastFailed && !d.Stoppable {

@@ -50,7 +50,7 @@ func (s *site) unknown(now *snapshot, r *http.Request, _ Viewer) (page, error) {
 func bootRequest(m store.Unknown) httpboot.Request {
 	source, _ := netip.ParseAddr(m.Source) // only for a comment, which can do without it
 	// These values are in a comment of the file. A line break would end the comment.
-	line := func(s string) string { return strings.Join(strings.Fields(clip(s, 100)), " ") }
+	line := func(s string) string { return strings.Join(strings.Fields(sanitize(s, 100)), " ") }
 	return httpboot.Request{
 		Facts: m.Facts, Arch: m.Arch, Platform: m.Platform, Manufacturer: line(m.Manufacturer), Product: line(m.Product), Asset: line(m.Asset),
 		NICs: m.NICs, Source: source,
@@ -61,14 +61,14 @@ func bootRequest(m store.Unknown) httpboot.Request {
 func nameOf(m store.Unknown) string {
 	for _, serial := range []string{m.Facts.Serial, m.Facts.BoardSerial} {
 		if identity.NormalizeSerial(serial) != "" {
-			return clip(serial, 80)
+			return sanitize(serial, 80)
 		}
 	}
 	if identity.NormalizeUUID(m.Facts.UUID) != "" {
-		return clip(m.Facts.UUID, 80)
+		return sanitize(m.Facts.UUID, 80)
 	}
 	if len(m.Facts.MACs) > 0 {
-		return clip(m.Facts.MACs[0], 80)
+		return sanitize(m.Facts.MACs[0], 80)
 	}
 	return "a machine without a serial, UUID or MAC"
 }
