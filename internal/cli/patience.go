@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"math"
 	"os"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/term"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/talos-provision/provision/cmd/provision/shown"
 	"github.com/talos-provision/provision/internal/util/wording"
@@ -37,27 +39,26 @@ func (a *app) meanwhile(text func() string, work func()) {
 
 // tellProgress tells the progress until done is closed.
 func (a *app) tellProgress(done <-chan struct{}, text func() string) {
-	began, interval := time.Now(), firstInterval
+	began := time.Now()
+	intervals := wait.Backoff{Duration: firstInterval, Factor: 2, Steps: math.MaxInt, Cap: longestInterval}
 	terminal := a.progressTerminal()
 	if terminal != nil {
-		interval = terminalInterval
+		intervals = wait.Backoff{Duration: terminalInterval}
 		defer a.showProgress(terminal, "")
 	}
 	for {
 		select {
 		case <-done:
 			return
-		case <-time.After(interval):
+		case <-time.After(intervals.Step()):
 		}
 		now := text()
 		switch {
 		case terminal != nil:
 			a.showProgress(terminal, strings.TrimSpace(now+"  "+wording.Span(time.Since(began))))
-			continue
 		case now != "":
 			a.note("%s", now)
 		}
-		interval = min(2*interval, longestInterval)
 	}
 }
 

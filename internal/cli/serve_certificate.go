@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/internal/input"
@@ -53,22 +54,15 @@ func checkCertificate(admin *web.Server) []web.Check {
 
 // logDueCertificate warns at the start, and then once a day until ctx ends.
 func (s *session) logDueCertificate(ctx context.Context, admin *web.Server) {
-	daily := time.NewTicker(24 * time.Hour)
-	defer daily.Stop()
-
-	for {
+	_ = wait.PollUntilContextCancel(ctx, 24*time.Hour, true, func(context.Context) (bool, error) {
 		for _, check := range checkCertificate(admin) {
 			if check.Warns {
 				s.log.Warn(check.What)
 			}
 		}
 
-		select {
-		case <-ctx.Done():
-			return
-		case <-daily.C:
-		}
-	}
+		return false, nil
+	})
 }
 
 // newCertificateMetric is for a server with TLS. The metric of the clusters' certificates does not fit, because its alert names a cluster.

@@ -8,6 +8,7 @@ import (
 
 	systemd "github.com/coreos/go-systemd/v22/daemon"
 	"golang.org/x/sys/unix"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/talos-provision/provision/provisioner/daemon"
 )
@@ -28,19 +29,14 @@ func notifySystemd(ctx context.Context, d *daemon.Daemon, log *slog.Logger) erro
 		<-ctx.Done()
 		return nil
 	}
-	tick := time.NewTicker(interval / 3)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			// If the daemon hangs, systemd starts it again, and it continues where it stopped (I8).
-			if d.Lives(ctx) {
-				_, _ = systemd.SdNotify(false, systemd.SdNotifyWatchdog+"\nSTATUS="+d.Standing())
-			}
+	_ = wait.PollUntilContextCancel(ctx, interval/3, false, func(ctx context.Context) (bool, error) {
+		// If the daemon hangs, systemd starts it again, and it continues where it stopped (I8).
+		if d.Lives(ctx) {
+			_, _ = systemd.SdNotify(false, systemd.SdNotifyWatchdog+"\nSTATUS="+d.Standing())
 		}
-	}
+		return false, nil
+	})
+	return nil
 }
 
 func notifyReady() { _, _ = systemd.SdNotify(false, systemd.SdNotifyReady) }

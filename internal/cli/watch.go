@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/talos-provision/provision/cmd/provision/board"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -178,17 +179,10 @@ const overPoll = time.Second
 
 // whenOver calls end with errOver as soon as over returns true.
 func whenOver(ctx context.Context, over func(context.Context) bool, end context.CancelCauseFunc) {
-	ticker := time.NewTicker(overPoll)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			if over(ctx) && ctx.Err() == nil {
-				end(errOver)
-				return
-			}
-		}
+	err := wait.PollUntilContextCancel(ctx, overPoll, false, func(ctx context.Context) (bool, error) {
+		return over(ctx) && ctx.Err() == nil, nil
+	})
+	if err == nil {
+		end(errOver)
 	}
 }

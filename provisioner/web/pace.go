@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/talos-provision/provision/provisioner/clock"
 )
@@ -23,17 +26,17 @@ type pace struct {
 var defaultPace = pace{firstRetry: 100 * time.Millisecond, maxRetry: 5 * time.Second, poll: time.Second, silence: 45 * time.Second}
 
 // retry has the pause before the next attempt to connect.
-type retry struct{ next, most time.Duration }
+type retry struct{ pauses wait.Backoff }
 
-func (p pace) newRetry() *retry { return &retry{next: p.firstRetry, most: p.maxRetry} }
+func (p pace) newRetry() *retry {
+	return &retry{wait.Backoff{Duration: p.firstRetry, Factor: 2, Steps: math.MaxInt, Cap: p.maxRetry}}
+}
 
 // wait waits before the next attempt. Each pause is twice as long as the one before, up to the
 // maximum. A random part of it is left out, so that many clients do not return at once.
 func (r *retry) wait(ctx context.Context) error {
-	half := r.next / 2
-	pause := half + rand.N(half+1)
-	r.next = min(2*r.next, r.most)
-	return clock.Sleep(ctx, pause)
+	half := r.pauses.Step() / 2
+	return clock.Sleep(ctx, half+rand.N(half+1))
 }
 
 // retryable returns whether the same request may succeed later.

@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/talos-provision/provision/provisioner/clock"
 )
@@ -28,11 +31,11 @@ func (f *follower) deliver(ctx context.Context, batch []item) error {
 	}
 	o := f.sender.opts
 	if f.to.Format == FormatSlack {
-		if wait := o.Gap - time.Since(f.sentAt); wait > 0 && clock.Sleep(ctx, wait) != nil {
+		if rest := o.Gap - time.Since(f.sentAt); rest > 0 && clock.Sleep(ctx, rest) != nil {
 			return ctx.Err()
 		}
 	}
-	next := o.FirstPause
+	pauses := wait.Backoff{Duration: o.FirstPause, Factor: 2, Steps: math.MaxInt, Cap: o.MostPause}
 	for attempt := 1; ; attempt++ {
 		if !f.sender.leads() {
 			return errNotLeading
@@ -61,10 +64,10 @@ func (f *follower) deliver(ctx context.Context, batch []item) error {
 			f.log.Warn("the receiver did not accept a message; retrying", "id", id, "error", err)
 		}
 		tell(Retried)
+		next := pauses.Step()
 		// A random part is subtracted, so that many senders do not come back at the same time.
-		wait := max(next-rand.N(next/2+1), min(asked, o.MostPause))
-		next = min(2*next, o.MostPause)
-		if clock.Sleep(ctx, wait) != nil {
+		pause := max(next-rand.N(next/2+1), min(asked, o.MostPause))
+		if clock.Sleep(ctx, pause) != nil {
 			return ctx.Err()
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // fetch downloads the file from the factory, and repeats attempts that may succeed later. It
@@ -18,7 +20,7 @@ import (
 func (c *Cache) fetch(ctx context.Context, ref Ref) (int64, error) {
 	url := c.URL(ref)
 	start := time.Now()
-	retry := backoff{attempts: c.opts.Attempts, delay: c.opts.RetryDelay}
+	retry := backoff{delays: wait.Backoff{Duration: c.opts.RetryDelay, Factor: 2, Steps: c.opts.Attempts}}
 	for attempt := 1; ; attempt++ {
 		info, err := c.attempt(ctx, ref, url)
 		if errors.As(err, new(notFoundError)) {
@@ -49,19 +51,18 @@ func (c *Cache) fetch(ctx context.Context, ref Ref) (int64, error) {
 
 // backoff decides when a failed fetch is repeated.
 type backoff struct {
-	attempts         int
-	delay, postponed time.Duration
+	delays    wait.Backoff // its steps are the attempts that are left
+	postponed time.Duration
 }
 
 // next returns the wait before another attempt. One that the server has postponed does not count.
-func (b *backoff) next(err error) (wait time.Duration, again bool) {
+func (b *backoff) next(err error) (delay time.Duration, again bool) {
 	if p, ok := errors.AsType[postponedError](err); ok {
 		b.postponed += p.wait
 		return p.wait, b.postponed <= maxPostponed
 	}
-	b.attempts--
-	wait, b.delay = b.delay, 2*b.delay
-	return wait, b.attempts > 0 && mayPass(err)
+	delay = b.delays.Step()
+	return delay, b.delays.Steps > 0 && mayPass(err)
 }
 
 // URL is the address of the file at the factory.

@@ -3,11 +3,13 @@ package dhcp
 import (
 	"context"
 	"log/slog"
+	"math"
 	"net/netip"
 	"sync"
 	"time"
 
 	"golang.org/x/net/ipv4"
+	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // port is one UDP socket. It is opened again after its interface was gone.
@@ -62,15 +64,16 @@ const (
 // reopen replaces the socket. It returns false if ctx ended.
 func (p *port) reopen(ctx context.Context, log *slog.Logger) bool {
 	_ = p.close()
-	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
+	pauses := wait.Backoff{Duration: firstRetry, Factor: 2, Steps: math.MaxInt, Cap: lastRetry}
+	for {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-time.After(wait):
+		case <-time.After(pauses.Step()):
 		}
 		conn, _, err := openSocket(ctx, p.bound.String(), p.device)
 		if err != nil {
-			log.Warn("the DHCP socket could not be reopened yet", "error", err, "again", min(2*wait, lastRetry))
+			log.Warn("the DHCP socket could not be reopened yet", "error", err, "again", pauses.Duration)
 			continue
 		}
 		p.mu.Lock()

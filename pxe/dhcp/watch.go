@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
 )
 
 // syncLeases writes confirmed leases to the disk once a second. If the process is killed, nothing
@@ -28,14 +30,8 @@ func interfaceIndex(name string) int {
 }
 
 func everySecond(ctx context.Context, do func()) {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			do()
-		}
-	}
+	_ = wait.PollUntilContextCancel(ctx, time.Second, false, func(context.Context) (bool, error) {
+		do()
+		return false, nil
+	})
 }
