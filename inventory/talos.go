@@ -41,9 +41,9 @@ func supportedRange() string {
 }
 
 // parseTalosVersion only accepts the spelling of Talos' tags, because the version becomes a part of URLs and images.
-func parseTalosVersion(version string) (_ release.Number, valid bool) {
+func parseTalosVersion(version string) (_ release.Version, valid bool) {
 	number, valid := release.Parse(version)
-	return number, valid && strings.HasPrefix(version, "v") && number.Build == ""
+	return number, valid && strings.HasPrefix(version, "v") && !strings.Contains(version, "+")
 }
 
 // judgeTalosVersion returns release.TooOld for a text that is no version.

@@ -21,7 +21,7 @@ func noteNewWarnings(stored machineconfig.Config, n PlanNode) (notes []Finding) 
 	}
 
 	target := n.Stops[len(n.Stops)-1]
-	if target.compareMinor(n.Version) <= 0 {
+	if target.CompareMinor(n.Version) <= 0 {
 		return nil
 	}
 
@@ -43,7 +43,7 @@ var firstWithNTS = Version{Major: 1, Minor: 14}
 
 // noteNTS is a note, because only the node could try the port.
 func noteNTS(reader Talos, stored machineconfig.Config, n PlanNode) []Finding {
-	crosses := n.Version.compareMinor(firstWithNTS) < 0 && n.Stops[len(n.Stops)-1].compareMinor(firstWithNTS) >= 0
+	crosses := n.Version.CompareMinor(firstWithNTS) < 0 && n.Stops[len(n.Stops)-1].CompareMinor(firstWithNTS) >= 0
 	hasDefault := slices.Equal(n.machine.Details.TimeServers, []string{constants.DefaultNTPServer})
 
 	if !crosses || !hasDefault || stored.NamesTimeServers() {

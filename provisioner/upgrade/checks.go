@@ -56,7 +56,7 @@ func checkPath(p planner, m Machine, n *PlanNode) []Finding {
 	stops, err := Path(running, p.Target, p.Releases)
 	var unknown *UnknownStopError
 	switch {
-	case errors.Is(err, ErrDowngrade) && p.Downgrade && running.judgeTalos() != release.TooNew:
+	case errors.Is(err, ErrDowngrade) && p.Downgrade && running.JudgeAsTalos() != release.TooNew:
 		stops = []Version{p.Target} // checkCompatibility knows how far back the installer goes
 	case errors.Is(err, ErrDowngrade):
 		return []Finding{p.describeNewerNode(m, running)}
@@ -84,7 +84,7 @@ func checkPath(p planner, m Machine, n *PlanNode) []Finding {
 func checkCompatibility(_ planner, m Machine, n *PlanNode) []Finding {
 	from := n.Version
 	for _, stop := range n.Stops {
-		isLeftToInstaller := stop.judgeTalos() == release.Untested && from.judgeTalos() <= release.Untested
+		isLeftToInstaller := stop.JudgeAsTalos() == release.Untested && from.JudgeAsTalos() <= release.Untested
 		if err := Replaces(stop, from); err != nil && !isLeftToInstaller {
 			return []Finding{Find(CodeIncompatible, m.Name, "%s to %s: %v", from, stop, err)}
 		}

@@ -63,7 +63,7 @@ func (p *Plan) explainUnknownTalos() {
 		if at := slices.IndexFunc(p.survey.Machines, func(m Machine) bool { return m.Name == n.Node }); at >= 0 && p.Software.kind().Version != kinds.TalosVersion {
 			v, _ = p.survey.Machines[at].version()
 		}
-		if v.judgeTalos() != release.TooNew {
+		if v.JudgeAsTalos() != release.TooNew {
 			continue
 		}
 		cause := Find(CodeTalosTooNew, n.Node, "Talos %s is too new: this version of provision allows Talos up to 1.%d", v, release.NewestTalos().Minor+1)

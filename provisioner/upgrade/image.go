@@ -90,7 +90,7 @@ var firstPlatform = Version{Major: 1, Minor: 10}
 // factoryImage returns the Image Factory's installer of a version.
 func factoryImage(registry, schematic string, secureBoot bool, target Version) Image {
 	image := Image{Registry: registry, SecureBoot: secureBoot, Schematic: schematic, Tag: target.String()}
-	if target.compareMinor(firstPlatform) >= 0 {
+	if target.CompareMinor(firstPlatform) >= 0 {
 		image.Platform = "metal"
 	}
 	return image

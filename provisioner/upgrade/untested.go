@@ -13,20 +13,18 @@ import (
 
 // This file has the rules for versions of Talos that are newer than this program.
 
-func (v Version) judgeTalos() release.Support { return release.JudgeTalos(v.Major, v.Minor) }
-
 // runsMinorOf reports whether a node is known to run the minor version of a target.
 func (m Machine) runsMinorOf(target Version) bool {
 	v, known := m.version()
 
-	return known && v.compareMinor(target) == 0
+	return known && v.CompareMinor(target) == 0
 }
 
 // isUntestedUpgrade reports whether a plan takes nodes to the untested version of Talos.
 func (p Plan) isUntestedUpgrade() bool {
-	isBehind := func(n PlanNode) bool { return len(n.Stops) > 0 && n.Version.compareMinor(p.Target) < 0 }
+	isBehind := func(n PlanNode) bool { return len(n.Stops) > 0 && n.Version.CompareMinor(p.Target) < 0 }
 
-	return p.Software == SoftwareTalos && p.Target.judgeTalos() == release.Untested && slices.ContainsFunc(p.with(ActionUpgrade), isBehind)
+	return p.Software == SoftwareTalos && p.Target.JudgeAsTalos() == release.Untested && slices.ContainsFunc(p.with(ActionUpgrade), isBehind)
 }
 
 // untestedFindings counts an upgrade as the first until a control plane runs its version, so that an operator who tries it
@@ -74,12 +72,12 @@ func (p planner) describeNewerNode(m Machine, running Version) Finding {
 	const text = "it runs %s, which is newer than %s"
 
 	isReverted := slices.ContainsFunc(p.Machines, func(other Machine) bool { return other.repair })
-	if running.judgeTalos() <= release.Known || isReverted && running.judgeTalos() == release.Untested {
+	if running.JudgeAsTalos() <= release.Known || isReverted && running.JudgeAsTalos() == release.Untested {
 		return Find(CodeDowngrade, m.Name, text, running, p.Target)
 	}
 
 	f := Find(CodeTalosTooNew, m.Name, text, running, p.Target)
-	if running.judgeTalos() == release.Untested {
+	if running.JudgeAsTalos() == release.Untested {
 		f.Hint = "set talosVersion: " + running.String() + " in the inventory; only if you mean to go back, upgrade with --downgrade"
 	}
 
@@ -88,7 +86,7 @@ func (p planner) describeNewerNode(m Machine, running Version) Finding {
 
 // checkDowngradedConfig finds what only the newer Talos of a node can read. No config change removes that.
 func checkDowngradedConfig(stored machineconfig.Config, n PlanNode) []Finding {
-	if n.Version.judgeTalos() <= release.Known || n.next().judgeTalos() > release.Known {
+	if n.Version.JudgeAsTalos() <= release.Known || n.next().JudgeAsTalos() > release.Known {
 		return nil
 	}
 

@@ -16,7 +16,7 @@ import (
 // another version than the cluster's. Without an answer, the version of the API stands for them.
 func (r *Runner) readStaticPods(ctx context.Context, s Survey) {
 	for i, m := range s.Machines {
-		if runs, known := m.version(); !known || !m.Running.Reached || m.Running.Role != ControlPlane || runs.compareMinor(r.o.Target) == 0 {
+		if runs, known := m.version(); !known || !m.Running.Reached || m.Running.Role != ControlPlane || runs.CompareMinor(r.o.Target) == 0 {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
@@ -75,7 +75,7 @@ func checkStops(p planner, m Machine, n *PlanNode) (found []Finding) {
 			node.Images = versions.Images{talos.Kubelet: kubelet}
 		}
 		for _, fault := range versions.Check(node, cluster) {
-			if fault.Rule == versions.Untagged && m.staticPods[fault.Component] != "" && stop.compareMinor(firstToReadTags) < 0 {
+			if fault.Rule == versions.Untagged && m.staticPods[fault.Component] != "" && stop.CompareMinor(firstToReadTags) < 0 {
 				continue
 			}
 			if code, refuses := refusalsOfStops[fault.Rule]; refuses {

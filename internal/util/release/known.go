@@ -86,7 +86,7 @@ var talosMinors = []TalosMinor{
 }
 
 // kubernetesPatches are the latest releases on 2026-12-23. They end with the newest minor version that a known Talos runs.
-var kubernetesPatches = []Number{
+var kubernetesPatches = []Version{
 	{Major: 1, Minor: 30, Patch: 14}, {Major: 1, Minor: 31, Patch: 14}, {Major: 1, Minor: 32, Patch: 13}, {Major: 1, Minor: 33, Patch: 13},
 	{Major: 1, Minor: 34, Patch: 13}, {Major: 1, Minor: 35, Patch: 12}, {Major: 1, Minor: 36, Patch: 8}, {Major: 1, Minor: 37, Patch: 4},
 	{Major: 1, Minor: 38, Patch: 0},
@@ -109,7 +109,7 @@ func FindTalos(minor int) TalosMinor {
 }
 
 // ListKubernetesPatches returns the latest release of each known minor version, oldest first.
-func ListKubernetesPatches() []Number { return slices.Clone(kubernetesPatches) }
+func ListKubernetesPatches() []Version { return slices.Clone(kubernetesPatches) }
 
 // NewestKubernetes returns the newest known minor version of Kubernetes 1.
 func NewestKubernetes() int { return kubernetesPatches[len(kubernetesPatches)-1].Minor }

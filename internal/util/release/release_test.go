@@ -8,9 +8,9 @@ import (
 
 func TestAVersionHasThreeNumbersAndMayHaveTwoSuffixes(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]release.Number{
+	for text, want := range map[string]release.Version{
 		"v1.14.1":                            {Major: 1, Minor: 14, Patch: 1},
-		"1.36.3+vendor.1":                    {Major: 1, Minor: 36, Patch: 3, Build: "vendor.1"},
+		"1.36.3+vendor.1":                    {Major: 1, Minor: 36, Patch: 3},
 		"v1.15.0-alpha.1-12-g0123abcd-dirty": {Major: 1, Minor: 15, Pre: "alpha.1-12-g0123abcd-dirty"},
 	} {
 		if got, valid := release.Parse(text); !valid || got != want {

@@ -9,15 +9,7 @@ import (
 )
 
 // knownReleases are the newest patches of each minor version of Kubernetes. A run over several minor versions stops at them.
-var knownReleases = listKnownReleases()
-
-func listKnownReleases() (all []upgrade.Version) {
-	for _, n := range release.ListKubernetesPatches() {
-		all = append(all, upgrade.Version{Major: n.Major, Minor: n.Minor, Patch: n.Patch})
-	}
-
-	return all
-}
+var knownReleases = release.ListKubernetesPatches()
 
 // path returns the stops between two versions. API servers may only be upgraded from one minor version to the next
 // (https://kubernetes.io/releases/version-skew-policy/), so each minor version in between is a stop, with its newest
