@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/clock"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -43,7 +44,7 @@ func (j *resumeJob) startAfterDaemon(ctx context.Context) (work, error) {
 }
 
 func mayBeUninstalled(n upgrade.PlanNode) bool {
-	return n.Version == (upgrade.Version{}) && n.Action != upgrade.ActionResume && n.Action != upgrade.ActionExclude
+	return n.Version == (release.Version{}) && n.Action != upgrade.ActionResume && n.Action != upgrade.ActionExclude
 }
 
 func (j *resumeJob) startUnlessSuspended(ctx context.Context) (work, error) {

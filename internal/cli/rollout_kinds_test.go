@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -17,7 +18,7 @@ func TestThePlanOfANewKindOfRolloutFollowsItsRow(t *testing.T) {
 	defer func() { rollout.Kinds = known }()
 	rollout.Kinds = append(slices.Clone(known), rollout.Kind{Stored: "trim", Name: "trim", Verb: "trim", Columns: []string{"TALOS"}})
 	var out strings.Builder
-	node := upgrade.PlanNode{Node: "n1", Role: upgrade.Worker, Action: upgrade.ActionUpgrade, Batch: 1, Version: upgrade.Version{Major: 1, Minor: 14}}
+	node := upgrade.PlanNode{Node: "n1", Role: upgrade.Worker, Action: upgrade.ActionUpgrade, Batch: 1, Version: release.Version{Major: 1, Minor: 14}}
 	if err := upgradeTable(&out, upgrade.Plan{Software: "trim", Nodes: []upgrade.PlanNode{node}}); err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -91,6 +92,6 @@ func (s *session) tellAbandonedRollout(info web.UpgradeInfo) error {
 }
 
 // titleOf names a rollout, such as "upgrade of k8s-prod to Talos v1.14.1".
-func titleOf(cluster string, software upgrade.Software, target upgrade.Version) string {
+func titleOf(cluster string, software upgrade.Software, target release.Version) string {
 	return rollout.Fill(rollout.Of(software).Title, "{cluster}", cluster, "{to}", target.String())
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/internal/util/release"
 )
 
 func TestImagesAreShortInThePlan(t *testing.T) {
@@ -20,7 +20,7 @@ func TestImagesAreShortInThePlan(t *testing.T) {
 			t.Errorf("%q: %q, want %q", image, got, want)
 		}
 	}
-	if got := stopsText([]upgrade.Version{{Major: 1, Minor: 12, Patch: 12}, {Major: 1, Minor: 13, Patch: 9}}); got != "v1.12.12 -> v1.13.9" {
+	if got := stopsText([]release.Version{{Major: 1, Minor: 12, Patch: 12}, {Major: 1, Minor: 13, Patch: 9}}); got != "v1.12.12 -> v1.13.9" {
 		t.Errorf("stops %q", got)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
@@ -160,7 +161,7 @@ func count(plan upgrade.Plan, action upgrade.Action) int {
 }
 
 // stopsText returns the versions on the way to the target, such as "v1.13.4 -> v1.14.1".
-func stopsText(stops []upgrade.Version) string {
+func stopsText(stops []release.Version) string {
 	texts := make([]string, 0, len(stops))
 	for _, s := range stops {
 		texts = append(texts, s.String())

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -49,7 +50,7 @@ func (u defragOf) Plan(context.Context) (upgrade.Plan, error) {
 	s := upgrade.Survey{Machines: []upgrade.Machine{m}}
 	s.Etcd.Status = map[string]verdict.EtcdStatus{m.Name: {MemberStatus: talos.MemberStatus{DBSize: 1<<20 + u.host.unused, DBInUse: 1 << 20}}}
 	plan := upgrade.MakePlan(upgrade.Options{Cluster: u.r.Cluster, Software: upgrade.SoftwareDefrag}, s)
-	version, err := upgrade.ParseVersion(good)
+	version, err := release.ParseVersion(good)
 	plan.Opens, plan.Findings = u.h.opens, nil
 	plan.Nodes = []upgrade.PlanNode{{Node: m.Name, Action: upgrade.ActionUpgrade, Version: version}}
 	return plan, err

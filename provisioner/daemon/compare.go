@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/dialonce"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -112,7 +113,7 @@ func runningNodes(candidates []candidate) []web.RunningNode {
 	for _, c := range candidates {
 		for _, n := range c.plan.Nodes {
 			partial[n.Node] = partial[n.Node] || len(cluster.Uncompared(upgrade.Plan{Nodes: []upgrade.PlanNode{n}})) > 0
-			if n.Version == (upgrade.Version{}) {
+			if n.Version == (release.Version{}) {
 				continue
 			}
 			running := byName[n.Node]

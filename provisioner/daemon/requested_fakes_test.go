@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/install"
@@ -83,9 +84,9 @@ func (u *upgradeOf) Plan(context.Context) (upgrade.Plan, error) {
 			runs, wanted, plan.Software = u.h.kubernetes, n.KubernetesVersion, upgrade.SoftwareKubernetes
 		}
 		p := upgrade.PlanNode{Node: n.Name, Action: upgrade.ActionUpgrade}
-		p.Version, _ = upgrade.ParseVersion(runs)
-		plan.Target, _ = upgrade.ParseVersion(wanted)
-		p.Stops = []upgrade.Version{plan.Target}
+		p.Version, _ = release.ParseVersion(runs)
+		plan.Target, _ = release.ParseVersion(wanted)
+		p.Stops = []release.Version{plan.Target}
 		switch order := p.Version.Compare(plan.Target); {
 		case n.Name == u.h.held:
 			p.Action, p.Findings = upgrade.ActionHold, []upgrade.Finding{upgrade.Find(upgrade.CodeHeld, n.Name, "mei holds it")}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -57,7 +58,7 @@ func takesBack(plan upgrade.Plan, revert *record.Revert) bool {
 	}
 
 	return !slices.ContainsFunc(downgraded(plan), func(n upgrade.PlanNode) bool {
-		from, err := upgrade.ParseVersion(revert.From[n.Node])
+		from, err := release.ParseVersion(revert.From[n.Node])
 		isPatch := n.Version.Major == plan.Target.Major && n.Version.Minor == plan.Target.Minor
 
 		return err != nil || !isPatch || n.Version.String() != revert.Version || plan.Target.Compare(from) < 0

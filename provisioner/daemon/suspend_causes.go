@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -82,7 +83,7 @@ func (o *rolloutOp) suspendForDowngrade() error {
 	}
 	what := stopped{kind: described.changes.kind, values: map[string][]string{}}
 	for _, n := range nodesIn(o.rollouts.inventory.newestGeneration(), plan.Cluster) { // the bad version may be meant for nodes that have not got it yet
-		version, err := upgrade.ParseVersion(n.TalosVersion)
+		version, err := release.ParseVersion(n.TalosVersion)
 		if err != nil {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/install"
@@ -39,7 +40,7 @@ func (u undone) Plan(context.Context) (upgrade.Plan, error) {
 	for _, n := range u.tree.Nodes {
 		if u.r.Config && n.MachineConfig != "old" {
 			plan.Nodes = append(plan.Nodes, upgrade.PlanNode{
-				Node: n.Name, Action: upgrade.ActionUpgrade, Version: upgrade.Version{Major: 1}, Keys: []string{"a"}, Values: strings.ReplaceAll(n.MachineConfig, ",", " "),
+				Node: n.Name, Action: upgrade.ActionUpgrade, Version: release.Version{Major: 1}, Keys: []string{"a"}, Values: strings.ReplaceAll(n.MachineConfig, ",", " "),
 			})
 		}
 	}

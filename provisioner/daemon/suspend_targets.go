@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -81,7 +82,7 @@ func (su *suspender) targetOf(g source.Generation, n inventory.Node, kind rollou
 }
 
 func versionValue(n inventory.Node, kind rollout.Kind) string {
-	version, _ := upgrade.ParseVersion(rollout.ByVersion(kind, n.TalosVersion, n.KubernetesVersion)) // the inventory was validated
+	version, _ := release.ParseVersion(rollout.ByVersion(kind, n.TalosVersion, n.KubernetesVersion)) // the inventory was validated
 	return rollout.VersionValue(version.String())
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/schedule"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -16,12 +17,12 @@ import (
 // storeRollout stores an unfinished rollout to v1.14.1. It has these records, and node-2 to node-4 left.
 func storeRollout(t *testing.T, state *store.Store, records ...upgrade.Record) {
 	t.Helper()
-	run := upgrade.Run{ID: "U1", Cluster: "demo", Target: upgrade.Version{Major: 1, Minor: 14, Patch: 1}, Started: time.Now(), Remaining: &schedule.Remaining{
+	run := upgrade.Run{ID: "U1", Cluster: "demo", Target: release.Version{Major: 1, Minor: 14, Patch: 1}, Started: time.Now(), Remaining: &schedule.Remaining{
 		Nodes: []schedule.Node{{Name: "node-2"}, {Name: "node-4"}, {Name: "node-3"}}, Time: time.Now(), Work: 15, Begun: 5, Pace: time.Minute,
 	}}
 	must(t, state.SaveUpgradeRun("demo", run))
 	for i, r := range records {
-		if r.Run, r.Cluster, r.Node = run.ID, run.Cluster, fmt.Sprint("node-", i+1); r.Target == (upgrade.Version{}) {
+		if r.Run, r.Cluster, r.Node = run.ID, run.Cluster, fmt.Sprint("node-", i+1); r.Target == (release.Version{}) {
 			r.Target = run.Target
 		}
 		must(t, state.RecordUpgrade(r.Cluster, r.Node, r, store.Event{}))
@@ -44,7 +45,7 @@ func TestProgressCountsTheNodesOfTheApprovedPlan(t *testing.T) {
 		"1 of 4 nodes; 1 failed, 0 held; waiting: node-4 node-3":        {upgraded, {State: upgrade.Failed}},
 		"1 of 4 nodes; 1 failed, 0 held; waiting: node-2 node-4 node-3": {upgraded, {State: upgrade.Pending, Failure: "rolled back"}},
 		"2 of 4 nodes; 0 failed, 1 held; waiting: node-4":               {upgraded, upgraded, {State: upgrade.Held}},
-		"0 of 4 nodes; 0 failed, 0 held; waiting: node-4 node-3 node-1": {{State: upgrade.Upgraded, Target: upgrade.Version{Major: 1, Minor: 13}}, {State: upgrade.Gated}},
+		"0 of 4 nodes; 0 failed, 0 held; waiting: node-4 node-3 node-1": {{State: upgrade.Upgraded, Target: release.Version{Major: 1, Minor: 13}}, {State: upgrade.Gated}},
 	} {
 		state := openState(t)
 		storeRollout(t, state, records...)

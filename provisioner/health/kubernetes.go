@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // kubernetesVersions returns the version of each node's oldest component, as the plan of an upgrade counts it. It is empty
@@ -44,16 +44,16 @@ func (r *Cluster) componentVersions(ctx context.Context, host string) (names []s
 }
 
 func oldestOf(names []string) string {
-	versions := make([]upgrade.Version, 0, len(names))
+	versions := make([]release.Version, 0, len(names))
 	for _, name := range names {
-		if v, err := upgrade.ParseVersion(name); err == nil {
+		if v, err := release.ParseVersion(name); err == nil {
 			versions = append(versions, v)
 		}
 	}
 	if len(versions) == 0 {
 		return ""
 	}
-	return slices.MinFunc(versions, upgrade.Version.Compare).String()
+	return slices.MinFunc(versions, release.Version.Compare).String()
 }
 
 func wantedKubernetes(n member) string { return oldestOf([]string{n.KubernetesVersion}) }

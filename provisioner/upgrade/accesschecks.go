@@ -5,12 +5,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // firstStrict is the first version that refuses a client certificate without the extended key usage for clients
 // (siderolabs/talos#12870).
-var firstStrict = Version{Major: 1, Minor: 12, Patch: 4}
+var firstStrict = release.Version{Major: 1, Minor: 12, Patch: 4}
 
 // accessFindings reports the faults of the talosconfigs. Many nodes share a talosconfig, so each is reported once.
 func (p planner) accessFindings(plan Plan) []Finding {
@@ -35,5 +36,5 @@ func (p planner) accessFindings(plan Plan) []Finding {
 
 // becomesStrict says whether a stop will refuse a certificate that the node still accepts.
 func becomesStrict(n PlanNode) bool {
-	return n.Version.Compare(firstStrict) < 0 && slices.ContainsFunc(n.Stops, func(v Version) bool { return v.Compare(firstStrict) >= 0 })
+	return n.Version.Compare(firstStrict) < 0 && slices.ContainsFunc(n.Stops, func(v release.Version) bool { return v.Compare(firstStrict) >= 0 })
 }

@@ -1,6 +1,9 @@
 package upgrade
 
-import "github.com/talos-provision/provision/provisioner/talos"
+import (
+	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
 
 // API is the call that upgrades a node.
 type API = talos.UpgradeAPI
@@ -13,11 +16,11 @@ const (
 )
 
 // lastLegacy is the last version without the LifecycleService. talosctl uses the same limit.
-var lastLegacy = Version{Major: 1, Minor: 13, Pre: "alpha.2"}
+var lastLegacy = release.Version{Major: 1, Minor: 13, Pre: "alpha.2"}
 
 // ChooseAPI chooses the API for a node that runs a version of Talos, and says why. dropsArgs is true if the newer API
 // would drop kernel arguments of the node (siderolabs/talos#13967).
-func ChooseAPI(running Version, dropsArgs bool) (API, string) {
+func ChooseAPI(running release.Version, dropsArgs bool) (API, string) {
 	switch {
 	case running.Compare(lastLegacy) <= 0 || running.Major > 1:
 		return Legacy, "Talos " + running.String() + " has no other API"

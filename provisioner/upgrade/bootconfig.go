@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -73,7 +74,7 @@ func checkBootConfig(ctx context.Context, reader Talos, n PlanNode) []Finding {
 
 // configFault is a reason why a config does not work with a version of Talos.
 type configFault struct {
-	stop Version
+	stop release.Version
 	// text completes "The machine config ...".
 	text, hint string
 	// origin is the file and line in the inventory, if the config is from there.
@@ -84,7 +85,7 @@ type configFault struct {
 // checks of the plan judge the installer and the images.
 var rulesOfVersions = []inventory.Rule{inventory.RuleConfigTalos, inventory.RuleConfigEtcd, inventory.RuleConfigIncomplete}
 
-func faultsWith(config machineconfig.Config, node inventory.Node, stop Version) []configFault {
+func faultsWith(config machineconfig.Config, node inventory.Node, stop release.Version) []configFault {
 	node.TalosVersion = stop.String()
 	var faults []configFault
 	for _, f := range config.Check(node) {
@@ -107,7 +108,7 @@ func (f configFault) repeats(other configFault) bool {
 }
 
 // remedy names the patch that has the fault. If the inventory no longer has it, the node only lacks that change.
-func (f configFault) remedy(node inventory.Node, wanted machineconfig.Config, folder string, running Version) string {
+func (f configFault) remedy(node inventory.Node, wanted machineconfig.Config, folder string, running release.Version) string {
 	apply := advice.ConfigApply.Of(node.Cluster).Inline()
 	if wanted.Data() == nil {
 		return "before the upgrade, change the node's machine config: " + f.hint

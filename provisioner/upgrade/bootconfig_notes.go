@@ -6,13 +6,14 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
 
 // noteNewWarnings reports the settings that the last stop of an upgrade ignores, and the node's Talos does not.
 func noteNewWarnings(stored machineconfig.Config, n PlanNode) (notes []Finding) {
-	warningsWith := func(v Version) inventory.Findings {
+	warningsWith := func(v release.Version) inventory.Findings {
 		findings := stored.Check(inventory.Node{Name: n.Node, TalosVersion: v.String()})
 
 		return slices.DeleteFunc(findings, func(f inventory.Finding) bool {
@@ -39,7 +40,7 @@ func noteNewWarnings(stored machineconfig.Config, n PlanNode) (notes []Finding) 
 }
 
 // firstWithNTS is the first version of Talos that asks its default time server by NTS (controllers/network/timeserver_config.go).
-var firstWithNTS = Version{Major: 1, Minor: 14}
+var firstWithNTS = release.Version{Major: 1, Minor: 14}
 
 // noteNTS is a note, because only the node could try the port.
 func noteNTS(reader Talos, stored machineconfig.Config, n PlanNode) []Finding {

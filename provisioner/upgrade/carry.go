@@ -7,6 +7,7 @@ import (
 	"time"
 
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -21,7 +22,7 @@ func (r *Runner) Fitness(s Survey) []Finding {
 			continue
 		}
 		found = append(append(found, checkPresence(p, m, nil)...), checkKubernetesNode(p, m, &PlanNode{})...)
-		found = append(found, checkConvergence(p, m, &PlanNode{Stops: []Version{r.o.Target}})...)
+		found = append(found, checkConvergence(p, m, &PlanNode{Stops: []release.Version{r.o.Target}})...)
 	}
 	if s.KubernetesErr != nil {
 		found = append(found, Find(CodeKubernetesAPI, "", "the Kubernetes API does not respond: %v", s.KubernetesErr))

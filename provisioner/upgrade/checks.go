@@ -57,17 +57,17 @@ func checkPath(p planner, m Machine, n *PlanNode) []Finding {
 	var unknown *UnknownStopError
 	switch {
 	case errors.Is(err, ErrDowngrade) && p.Downgrade && running.JudgeAsTalos() != release.TooNew:
-		stops = []Version{p.Target} // checkCompatibility knows how far back the installer goes
+		stops = []release.Version{p.Target} // checkCompatibility knows how far back the installer goes
 	case errors.Is(err, ErrDowngrade):
 		return []Finding{p.describeNewerNode(m, running)}
 	case errors.As(err, &unknown):
 		return []Finding{Find(CodePathUnknown, m.Name, "%s to %s: %v", running, p.Target, err)}
 	case stops == nil && m.recovers:
-		stops = []Version{p.Target} // another version is its default
+		stops = []release.Version{p.Target} // another version is its default
 	case stops == nil && boots.RunsFromNetwork(m.Running):
-		stops = []Version{p.Target} // nothing shows that its disk has it
+		stops = []release.Version{p.Target} // nothing shows that its disk has it
 	case stops == nil && m.Schematic != "" && m.Schematic != m.Running.Schematic:
-		stops = []Version{p.Target} // the same version is installed again, with another schematic
+		stops = []release.Version{p.Target} // the same version is installed again, with another schematic
 	}
 	n.Stops = append(n.Stops, stops...)
 	switch {
@@ -123,7 +123,7 @@ func checkSchematic(_ planner, m Machine, n *PlanNode) []Finding {
 
 // firstRefusing is the first version that refuses a machine config with both
 // machine.install.extraKernelArgs and grubUseUKICmdline.
-var firstRefusing = Version{Major: 1, Minor: 13, Patch: 4}
+var firstRefusing = release.Version{Major: 1, Minor: 13, Patch: 4}
 
 // checkConfig checks that each stop accepts the machine config of the node. Otherwise the node would have no config
 // after its reboot.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -88,8 +89,8 @@ type Machine struct {
 }
 
 // version returns the version that runs, or false if the node does not report one.
-func (m Machine) version() (Version, bool) {
-	v, err := ParseVersion(m.Running.Version)
+func (m Machine) version() (release.Version, bool) {
+	v, err := release.ParseVersion(m.Running.Version)
 	return v, err == nil
 }
 

@@ -15,7 +15,7 @@ import (
 
 // Replaces returns an error if the installer of target refuses to replace the version host. The installer makes
 // the same check on the node.
-func Replaces(target, host Version) error {
+func Replaces(target, host release.Version) error {
 	t, err := talosVersion(target)
 	if err != nil {
 		return err
@@ -29,7 +29,7 @@ func Replaces(target, host Version) error {
 
 // RunsKubernetes returns an error if a version of Talos does not support a version of Kubernetes. The "v" of the
 // latter is optional.
-func RunsKubernetes(target Version, kubernetes string) error {
+func RunsKubernetes(target release.Version, kubernetes string) error {
 	if versions.Of(kubernetes) == "" {
 		return fmt.Errorf("%q is not a valid Kubernetes version; use a value such as v1.36.3", kubernetes)
 	}
@@ -74,7 +74,7 @@ func (p *Plan) explainUnknownTalos() {
 	}
 }
 
-func talosVersion(v Version) (*compatibility.TalosVersion, error) {
+func talosVersion(v release.Version) (*compatibility.TalosVersion, error) {
 	parsed, err := compatibility.ParseTalosVersion(&machine.VersionInfo{Tag: v.String()})
 	if err != nil {
 		return nil, fmt.Errorf("%q is not a valid Talos version; use a value such as v1.14.1: %w", v, err)

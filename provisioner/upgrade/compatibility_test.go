@@ -6,6 +6,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/gendata"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -13,7 +14,7 @@ func TestATalosVersionNewerThanTheBuildIsTheOnlyReason(t *testing.T) {
 	t.Parallel()
 	known := version(t, gendata.VersionTag)
 	newer := func(minors int) string {
-		return upgrade.Version{Major: known.Major, Minor: known.Minor + minors}.String()
+		return release.Version{Major: known.Major, Minor: known.Minor + minors}.String()
 	}
 	for _, tt := range []struct {
 		runs, target string

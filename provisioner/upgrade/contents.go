@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -29,7 +30,7 @@ func (n PlanNode) addedArgs() []string {
 }
 
 // firstWithUKICmdline is the first version that knows machine.install.grubUseUKICmdline.
-var firstWithUKICmdline = Version{Major: 1, Minor: 12}
+var firstWithUKICmdline = release.Version{Major: 1, Minor: 12}
 
 // checkImageArgs refuses kernel arguments that would never arrive. The installer writes a command line of its own for GRUB,
 // unless grubUseUKICmdline is set (Talos v1.13.9, bootloader/grub/install.go).

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -34,7 +35,7 @@ func TestContinuingARebootAcceptsTheTalosThatAnAbandonedUpgradeHasLeft(t *testin
 		b := w.boxes["w-1"]
 		b.staged, b.stagedS = "v1.13.9", schematicA
 		o := w.options("v1.13.4")
-		o.Software, o.Target = upgrade.SoftwareReboot, upgrade.Version{}
+		o.Software, o.Target = upgrade.SoftwareReboot, release.Version{}
 		if err := w.confirmed(o); !errors.Is(err, upgrade.ErrFailed) || w.records["w-1"].Verdict != upgrade.VerdictWrongVersion {
 			t.Fatal(err)
 		}

@@ -9,13 +9,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
 
 func defragRunner(_ *world, o upgrade.Options) (*upgrade.Runner, error) {
-	o.Software, o.Target = upgrade.SoftwareDefrag, upgrade.Version{}
+	o.Software, o.Target = upgrade.SoftwareDefrag, release.Version{}
 	return upgrade.New(o)
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -58,7 +59,7 @@ func kubernetesRunner(w *world, o upgrade.Options) (*upgrade.Runner, error) {
 }
 
 func rebootRunner(_ *world, o upgrade.Options) (*upgrade.Runner, error) {
-	o.Software, o.Target = upgrade.SoftwareReboot, upgrade.Version{}
+	o.Software, o.Target = upgrade.SoftwareReboot, release.Version{}
 	return upgrade.New(o)
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -58,7 +59,7 @@ type order struct {
 
 type shownPlan struct {
 	software  upgrade.Software
-	target    upgrade.Version
+	target    release.Version
 	boxes     []*box
 	downgrade bool
 }

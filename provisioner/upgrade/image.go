@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/talos-provision/provision/internal/util/release"
 )
 
 // DefaultRegistry is the registry of the public Image Factory.
@@ -85,10 +87,10 @@ func (i Image) String() string {
 }
 
 // firstPlatform is the first version whose images have their platform in the name.
-var firstPlatform = Version{Major: 1, Minor: 10}
+var firstPlatform = release.Version{Major: 1, Minor: 10}
 
 // factoryImage returns the Image Factory's installer of a version.
-func factoryImage(registry, schematic string, secureBoot bool, target Version) Image {
+func factoryImage(registry, schematic string, secureBoot bool, target release.Version) Image {
 	image := Image{Registry: registry, SecureBoot: secureBoot, Schematic: schematic, Tag: target.String()}
 	if target.CompareMinor(firstPlatform) >= 0 {
 		image.Platform = "metal"

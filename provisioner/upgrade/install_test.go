@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -235,7 +236,7 @@ func TestEveryPlanNamesAnInstallationThatWaitsForItsReboot(t *testing.T) {
 		notes("begun again", w.abandonRun("v1.13.9"))
 		notes("reverted", w.options("v1.13.4"))
 		reboot := w.options("v1.13.4")
-		reboot.Software, reboot.Target = upgrade.SoftwareReboot, upgrade.Version{}
+		reboot.Software, reboot.Target = upgrade.SoftwareReboot, release.Version{}
 		notes("a reboot", reboot)
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -45,7 +46,7 @@ func TestANewKindOfRolloutNeedsOnlyItsChangeAndOneRow(t *testing.T) {
 		w := newWorld(t, 3, 1, "v1.13.4")
 		var runner *upgrade.Runner
 		o, k := w.options("v1.13.9"), trimming{&runner, map[string]int{}}
-		o.Software, o.Target, o.Change = "trim", upgrade.Version{}, k
+		o.Software, o.Target, o.Change = "trim", release.Version{}, k
 		result, err := w.carryOut(func() (_ *upgrade.Runner, err error) {
 			runner, err = upgrade.New(o)
 			return runner, err

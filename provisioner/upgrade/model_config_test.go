@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -116,7 +117,7 @@ func (configs) Restore(context.Context, upgrade.Record, string) error { return e
 func (configs) ListKeptKeys(string) []string { return nil }
 
 func configRunner(w *world, o upgrade.Options) (*upgrade.Runner, error) {
-	if o.Software, o.Target = upgrade.SoftwareConfig, (upgrade.Version{}); o.Configs == nil {
+	if o.Software, o.Target = upgrade.SoftwareConfig, (release.Version{}); o.Configs == nil {
 		o.Configs = configsOf(w, "new/new")
 	}
 	return upgrade.New(o)

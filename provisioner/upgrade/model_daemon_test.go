@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/daemon"
@@ -139,9 +140,9 @@ func (s *site) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Generat
 	s.with(func() { run = s.run })
 	switch {
 	case r.Reboot:
-		j.o.Software, j.o.Target = upgrade.SoftwareReboot, upgrade.Version{}
+		j.o.Software, j.o.Target = upgrade.SoftwareReboot, release.Version{}
 	case r.Config:
-		j.o.Software, j.o.Target = upgrade.SoftwareConfig, upgrade.Version{}
+		j.o.Software, j.o.Target = upgrade.SoftwareConfig, release.Version{}
 	case r.Continue:
 		j.o.Software, j.o.Target, j.explicit = run.Software, run.Target, !run.Follows
 	case r.To != "":

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -144,7 +145,7 @@ func (*world) NoteBoot(context.Context, string, record.LastBoot) error { return 
 
 // options are those of a run over the world. The judge of its histories knows no preemption.
 func (w *world) options(target string) upgrade.Options {
-	version, err := upgrade.ParseVersion(target)
+	version, err := release.ParseVersion(target)
 	if err != nil {
 		w.t.Fatal(err)
 	}

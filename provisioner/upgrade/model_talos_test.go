@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -193,7 +194,7 @@ func (w *world) Upgrade(ctx context.Context, host string, request talos.UpgradeR
 	return w.node(ctx, "Upgrade", host, func(b *box) error {
 		b.unanswered = false
 		lifecycle := b.fault != refusesLifecycle
-		if v, parseErr := upgrade.ParseVersion(b.version); parseErr != nil || v.Compare(upgrade.Version{Major: 1, Minor: 13}) < 0 {
+		if v, parseErr := release.ParseVersion(b.version); parseErr != nil || v.Compare(release.Version{Major: 1, Minor: 13}) < 0 {
 			lifecycle = false
 		}
 		if api == upgrade.Lifecycle && !lifecycle {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -12,9 +13,9 @@ import (
 // the boot assets of the new one.
 type NetBoot interface {
 	// May returns an error if the boot is impossible or could harm the data of the node. It changes nothing.
-	May(node string, target Version) error
+	May(node string, target release.Version) error
 	// Boot power cycles the node into the target, and returns when the node has loaded it.
-	Boot(ctx context.Context, node string, target Version) error
+	Boot(ctx context.Context, node string, target release.Version) error
 }
 
 // checkNetBoot checks that the node can be booted from the network, and keeps its data.

@@ -9,15 +9,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // netBoots implements upgrade.NetBoot for a world.
 type netBoots struct{ *world }
 
-func (n netBoots) May(string, upgrade.Version) error { return nil }
+func (n netBoots) May(string, release.Version) error { return nil }
 
-func (n netBoots) Boot(ctx context.Context, node string, target upgrade.Version) error {
+func (n netBoots) Boot(ctx context.Context, node string, target release.Version) error {
 	return n.do(ctx, "NetBoot", node, func() error {
 		b := n.boxes[node]
 		n.takenDown(b)
@@ -38,14 +39,14 @@ type noNetBoot struct {
 	err  error
 }
 
-func (n noNetBoot) May(node string, _ upgrade.Version) error {
+func (n noNetBoot) May(node string, _ release.Version) error {
 	if node == n.node {
 		return n.err
 	}
 	return nil
 }
 
-func (n noNetBoot) Boot(context.Context, string, upgrade.Version) error {
+func (n noNetBoot) Boot(context.Context, string, release.Version) error {
 	return errors.New("not here")
 }
 

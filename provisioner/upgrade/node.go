@@ -8,6 +8,7 @@ import (
 
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 )
@@ -135,7 +136,7 @@ func (n *node) retry(ctx context.Context) error {
 // abandoned upgrade may have left another one on the disk.
 func (n *node) acceptRunning(ctx context.Context) {
 	seen := n.r.inspect(ctx, n.record.Host)
-	if runs, err := ParseVersion(seen.Version); err == nil {
+	if runs, err := release.ParseVersion(seen.Version); err == nil {
 		n.record.From, n.record.Target, n.record.Schematic = runs, runs, seen.Schematic
 	}
 }

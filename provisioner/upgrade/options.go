@@ -11,6 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -24,7 +25,7 @@ type Options struct {
 	// Change is the kind of rollout. It is nil for an upgrade of Talos and for a reboot.
 	Change Change
 	// Target is the version that every node will run.
-	Target Version
+	Target release.Version
 	// Downgrade allows a target of Talos that is older than what runs.
 	Downgrade bool
 	// Wanted returns the reason why the task of a node is no longer asked for. It is nil if the target cannot be withdrawn.
@@ -32,7 +33,7 @@ type Options struct {
 	// Stops allows a run to take several minor versions, one stop after the other.
 	Stops bool
 	// Releases are the existing versions of Talos. If there are none, a list in this program is used.
-	Releases []Version
+	Releases []release.Version
 	// ReleasesKept is when the Image Factory returned Releases. It is zero if it did so just now.
 	ReleasesKept time.Time
 	// Registry is where nodes pull installers from. The default is DefaultRegistry.
@@ -179,7 +180,7 @@ func (o Options) complete() (Options, error) {
 		what string
 		have bool
 	}{
-		{"Cluster", o.Cluster != ""}, {"Target", o.Target != Version{} || !o.Software.kind().Versioned()}, {"Members", o.Members != nil},
+		{"Cluster", o.Cluster != ""}, {"Target", o.Target != release.Version{} || !o.Software.kind().Versioned()}, {"Members", o.Members != nil},
 		{"Talos", o.Talos != nil}, {"Store", o.Store != nil}, {"Kubernetes or NoDrain", o.Kubernetes != nil || o.NoDrain},
 	} {
 		if !need.have {

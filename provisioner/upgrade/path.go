@@ -3,6 +3,8 @@ package upgrade
 import (
 	"errors"
 	"fmt"
+
+	"github.com/talos-provision/provision/internal/util/release"
 )
 
 // ErrDowngrade is returned by Path if the target is older than the version that runs.
@@ -22,7 +24,7 @@ func (e *UnknownStopError) Error() string {
 // another minor version comes the newest patch of the one that runs, and then the newest patch of each minor
 // version in between. The last stop is the target. The patches come from releases, without pre-releases. If the
 // node runs the target already, there are no stops.
-func Path(from, to Version, releases []Version) ([]Version, error) {
+func Path(from, to release.Version, releases []release.Version) ([]release.Version, error) {
 	switch c := to.Compare(from); {
 	case c == 0:
 		return nil, nil
@@ -31,7 +33,7 @@ func Path(from, to Version, releases []Version) ([]Version, error) {
 	case to.Major != from.Major:
 		return nil, &UnknownStopError{Major: from.Major, Minor: from.Minor + 1}
 	}
-	var stops []Version
+	var stops []release.Version
 	if own, found := newest(releases, from.Major, from.Minor); found && from.Minor < to.Minor && own.Compare(from) > 0 {
 		stops = append(stops, own)
 	}
@@ -46,8 +48,8 @@ func Path(from, to Version, releases []Version) ([]Version, error) {
 }
 
 // newest returns the newest release of a minor version.
-func newest(releases []Version, major, minor int) (Version, bool) {
-	var best Version
+func newest(releases []release.Version, major, minor int) (release.Version, bool) {
+	var best release.Version
 	found := false
 	for _, r := range releases {
 		if r.Major == major && r.Minor == minor && r.Pre == "" && (!found || r.Compare(best) > 0) {
@@ -58,7 +60,7 @@ func newest(releases []Version, major, minor int) (Version, bool) {
 }
 
 // WayOf formats a path like v1.11.3 -> v1.12.12 -> v1.13.9.
-func WayOf(from Version, stops []Version) string {
+func WayOf(from release.Version, stops []release.Version) string {
 	text := from.String()
 	for _, s := range stops {
 		text += " -> " + s.String()

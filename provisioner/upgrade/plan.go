@@ -7,6 +7,7 @@ import (
 	"time"
 
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 )
@@ -25,13 +26,13 @@ const (
 
 // PlanNode is what a run will do with one node, and why.
 type PlanNode struct {
-	Node    string  `json:"node"`
-	Host    string  `json:"host"`
-	Role    string  `json:"role"`
-	Action  Action  `json:"action"`
-	Version Version `json:"version"`
+	Node    string          `json:"node"`
+	Host    string          `json:"host"`
+	Role    string          `json:"role"`
+	Action  Action          `json:"action"`
+	Version release.Version `json:"version"`
 	// Stops are the versions that it will run one after the other. The last one is the target.
-	Stops []Version `json:"stops"`
+	Stops []release.Version `json:"stops"`
 	// Components are the parts of Kubernetes that change, if Kubernetes is upgraded. In a change of configs, the node
 	// that applies the manifests has that one.
 	Components []string `json:"components,omitempty"`
@@ -65,7 +66,7 @@ type PlanNode struct {
 }
 
 // next returns the first stop. A node that only gets another config stays at its version.
-func (n PlanNode) next() Version {
+func (n PlanNode) next() release.Version {
 	if len(n.Stops) == 0 {
 		return n.Version
 	}
@@ -82,10 +83,10 @@ func (n PlanNode) SchematicUnknown() bool {
 type Plan struct {
 	Cluster string `json:"cluster"`
 	// Software is what will be upgraded. Empty means Talos.
-	Software Software `json:"software,omitempty"`
-	Target   Version  `json:"target"`
+	Software Software        `json:"software,omitempty"`
+	Target   release.Version `json:"target"`
 	// Stops are the versions that the cluster will run one after the other.
-	Stops []Version `json:"stops"`
+	Stops []release.Version `json:"stops"`
 	// Continues names the unfinished run, if there is one.
 	Continues string `json:"continues,omitempty"`
 	// Replaces names the unfinished upgrade that is given up first, because this one brings back a node that it has lost.
@@ -138,7 +139,7 @@ func (p Plan) Differing() []string {
 		} else if p.Software == SoftwareDefrag {
 			differs = p.survey.needsDefrag(n.Node)
 		}
-		if n.Action != ActionExclude && n.Version != (Version{}) && differs {
+		if n.Action != ActionExclude && n.Version != (release.Version{}) && differs {
 			names = append(names, n.Node)
 		}
 	}
@@ -152,7 +153,7 @@ func (p Plan) ValuesOf(n PlanNode) (values []string, known bool) {
 		return nil, false
 	case kind.Configures:
 		values = strings.Fields(n.Values)
-	case kind.Versioned() && n.Version != (Version{}):
+	case kind.Versioned() && n.Version != (release.Version{}):
 		if n.Version != p.Target || len(n.Components) > 0 || n.runsFromNetwork() {
 			values = append(values, kinds.VersionValue(p.Target.String()))
 		}
@@ -223,7 +224,7 @@ func (p planner) plan() Plan {
 func (p planner) planNode(m Machine) PlanNode {
 	n := PlanNode{
 		Node: m.Name, Host: m.Host, Role: m.Running.Role, Schematic: m.Running.Schematic, SecureBoot: m.SecureBoot,
-		Container: m.Running.Container, TargetSchematic: m.Schematic, Leader: p.Etcd.Leader() == m.Name, Stops: []Version{}, Findings: []Finding{}, machine: m,
+		Container: m.Running.Container, TargetSchematic: m.Schematic, Leader: p.Etcd.Leader() == m.Name, Stops: []release.Version{}, Findings: []Finding{}, machine: m,
 	}
 	if n.TargetSchematic == "" && m.InFlight { // it may have booted a wrong one
 		n.TargetSchematic = m.Last.Schematic
@@ -281,11 +282,11 @@ const minutesPerReboot = 5
 func (p planner) schedule(plan *Plan) {
 	inWaves := plan.inWaves()
 	plan.canaries = p.chooseCanaries(*plan)
-	byStop := map[Version][]Turn{}
+	byStop := map[release.Version][]Turn{}
 	for _, n := range plan.with(ActionUpgrade) {
 		stops := n.Stops
 		if plan.Reboots += len(stops); len(stops) == 0 && len(n.Keys)+len(n.Components) > 0 {
-			stops = []Version{n.Version}
+			stops = []release.Version{n.Version}
 		}
 		chassis := n.machine.Chassis
 		if inWaves {
@@ -298,7 +299,7 @@ func (p planner) schedule(plan *Plan) {
 			})
 		}
 	}
-	for i, stop := range slices.SortedFunc(maps.Keys(byStop), Version.Compare) {
+	for i, stop := range slices.SortedFunc(maps.Keys(byStop), release.Version.Compare) {
 		batches := order(byStop[stop], p.leadingRole(byStop[stop], plan.leadingNodes(plan.canaries)), p.batchSize(*plan))
 		if i == 0 {
 			plan.SetBatches(putRepairsFirst(batches, plan.repaired()))
@@ -347,9 +348,9 @@ func (p *Plan) minutesOf(batch []string) (minutes int) {
 }
 
 // stage is the same for the stops that nodes reach together. A reboot has one stage, whatever versions the nodes run.
-func (o Options) stage(stop Version) Version {
+func (o Options) stage(stop release.Version) release.Version {
 	if !o.Software.kind().Versioned() {
-		return Version{}
+		return release.Version{}
 	}
 	return stop
 }

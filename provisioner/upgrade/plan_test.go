@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -52,7 +53,7 @@ func TestI14ANodeThatBootsIsNotKnownToRunAnotherSchematic(t *testing.T) {
 		s := goodSurvey(3, 1, "v1.13.4")
 		m := &s.Machines[3]
 		m.Schematic, m.Running.Schematic, m.Running.Stage = schematicA, "", stage
-		plan := upgrade.MakePlan(upgrade.Options{Cluster: "prod", Target: upgrade.Version{Major: 1, Minor: 13, Patch: 4}}, s)
+		plan := upgrade.MakePlan(upgrade.Options{Cluster: "prod", Target: release.Version{Major: 1, Minor: 13, Patch: 4}}, s)
 		if differing, unknown := plan.Differing(), cluster.Uncompared(plan); (len(differing) > 0) != differs || (len(unknown) > 0) == differs {
 			t.Errorf("%s: %v differ, and %v are unknown", stage, differing, unknown)
 		}
@@ -129,18 +130,18 @@ var refusals = []struct {
 	{upgrade.CodePath, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Running.Version = "v1.11.3" }},
 	{upgrade.CodePatchFirst, upgrade.ScopeNote, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Running.Version = "v1.12.3" }},
 	{upgrade.CodePathUnknown, upgrade.ScopeRun, "w-1", func(o *upgrade.Options, s *upgrade.Survey) {
-		o.Stops, o.Releases, s.Machines[3].Running.Version = true, []upgrade.Version{{Major: 1, Minor: 13, Patch: 9}}, "v1.11.3"
+		o.Stops, o.Releases, s.Machines[3].Running.Version = true, []release.Version{{Major: 1, Minor: 13, Patch: 9}}, "v1.11.3"
 	}},
 	{upgrade.CodeReleasesBuiltIn, upgrade.ScopeNote, "", func(o *upgrade.Options, s *upgrade.Survey) {
 		o.Stops, s.Machines[3].Running.Version = true, "v1.11.3"
 	}},
 	{upgrade.CodeReleasesKept, upgrade.ScopeNote, "", func(o *upgrade.Options, s *upgrade.Survey) {
-		o.Releases, o.ReleasesKept = []upgrade.Version{{Major: 1, Minor: 12, Patch: 12}}, time.Date(2026, 11, 3, 9, 0, 0, 0, time.UTC)
+		o.Releases, o.ReleasesKept = []release.Version{{Major: 1, Minor: 12, Patch: 12}}, time.Date(2026, 11, 3, 9, 0, 0, 0, time.UTC)
 		o.Stops, s.Machines[3].Running.Version = true, "v1.11.3"
 	}},
 	{upgrade.CodeDowngrade, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Running.Version = "v1.14.1" }}, // siderolabs/omni#509
 	{upgrade.CodeIncompatible, upgrade.ScopeRun, "w-1", func(o *upgrade.Options, _ *upgrade.Survey) {
-		o.Target, o.Downgrade = upgrade.Version{Major: 1, Minor: 11, Patch: 6}, true
+		o.Target, o.Downgrade = release.Version{Major: 1, Minor: 11, Patch: 6}, true
 	}},
 	{upgrade.CodeKubernetes, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Kubernetes.Kubelet = "v1.30.9" }},
 	{upgrade.CodeKubernetes, upgrade.ScopeRun, "cp-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Kubernetes = "v1.37.0" }},
@@ -164,7 +165,7 @@ var refusals = []struct {
 		s.Machines[3].Details.ExtraKernelArgs, s.Machines[3].Details.GrubUseUKICmdline = []string{"net.ifnames=0"}, true
 	}},
 	{upgrade.CodeEtcdImage, upgrade.ScopeRun, "cp-1", func(o *upgrade.Options, s *upgrade.Survey) {
-		o.Target, s.Machines[0].Details.EtcdImage = upgrade.Version{Major: 1, Minor: 14, Patch: 1}, "registry.k8s.io/etcd:v3.5.21@sha256:00"
+		o.Target, s.Machines[0].Details.EtcdImage = release.Version{Major: 1, Minor: 14, Patch: 1}, "registry.k8s.io/etcd:v3.5.21@sha256:00"
 	}},
 	{upgrade.CodeEtcdDowngrade, upgrade.ScopeRun, "cp-1", func(o *upgrade.Options, s *upgrade.Survey) {
 		o.Downgrade, s.Machines[0].Running.Version = true, "v1.14.1"
@@ -441,7 +442,7 @@ func TestAWorkerThatLagsBehindKubernetesMayPassAStopThatOnlySupportsItsKubelet(t
 	t.Parallel()
 	s := goodSurvey(3, 1, "v1.13.9")
 	s.Kubernetes, s.Machines[3].Running.Version = "v1.36.3", "v1.12.9"
-	releases := []upgrade.Version{version(t, "v1.12.12"), version(t, "v1.13.9")}
+	releases := []release.Version{version(t, "v1.12.12"), version(t, "v1.13.9")}
 	plan := upgrade.MakePlan(upgrade.Options{Target: releases[1], Stops: true, Releases: releases}, s)
 	if stops := plan.Nodes[3].Stops; len(stops) != 2 || len(plan.Blocked()) > 0 {
 		t.Errorf("the stops are %v, and the plan is blocked by %v", stops, plan.Blocked())

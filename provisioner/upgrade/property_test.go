@@ -12,6 +12,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -129,7 +130,7 @@ func liveThrough(t *testing.T, random *rand.Rand, disturbed bool) {
 	w.habits.sick = func([]string) bool { return time.Since(time.Now().Truncate(time.Hour)) < ill }
 	w.bringTo(random, o)
 	if random.IntN(2) == 0 { // somebody merges the next version
-		o.Target = upgrade.Version{Major: 1, Minor: 14, Patch: 1}
+		o.Target = release.Version{Major: 1, Minor: 14, Patch: 1}
 		w.bringTo(random, o)
 	}
 	cancel()

@@ -7,9 +7,9 @@ import (
 )
 
 // listKnownReleases returns the newest patch of each minor version of Talos when this program was built.
-func listKnownReleases() (all []Version) {
+func listKnownReleases() (all []release.Version) {
 	for _, t := range release.ListTalosMinors() {
-		all = append(all, Version{Major: 1, Minor: t.Minor, Patch: t.LatestPatch})
+		all = append(all, release.Version{Major: 1, Minor: t.Minor, Patch: t.LatestPatch})
 	}
 
 	return all

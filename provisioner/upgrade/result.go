@@ -3,6 +3,8 @@ package upgrade
 import (
 	"errors"
 	"fmt"
+
+	"github.com/talos-provision/provision/internal/util/release"
 )
 
 // Run returns these errors to callers who act on them.
@@ -28,8 +30,8 @@ type Result struct {
 	Run     string `json:"run"`
 	Cluster string `json:"cluster"`
 	// Software is what was upgraded. Empty means Talos.
-	Software Software `json:"software,omitempty"`
-	Target   Version  `json:"target"`
+	Software Software        `json:"software,omitempty"`
+	Target   release.Version `json:"target"`
 	// Complete is true if the run succeeded.
 	Complete bool `json:"complete"`
 	// Nodes are those that the run began with, or held.

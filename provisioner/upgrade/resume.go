@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 )
 
 // adoptOptions applies the options of this process to the tasks that an earlier one has planned and begun. It returns an
@@ -41,7 +42,7 @@ func (n *node) willInstall() bool {
 
 // adoptInstallOptions applies --api and --method with the checks that a plan makes for them.
 func (n *node) adoptInstallOptions(m Machine) (found []Finding) {
-	p, planned := planner{Options: n.r.o}, PlanNode{Version: n.record.From, Stops: []Version{n.record.Target}}
+	p, planned := planner{Options: n.r.o}, PlanNode{Version: n.record.From, Stops: []release.Version{n.record.Target}}
 	if m.Running.Reached { // after a failed network boot, only another one brings it back
 		found = checkNetBoot(p, m, &planned)
 	}

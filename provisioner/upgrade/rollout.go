@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/jobs/schedule"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -34,7 +35,7 @@ type outcome struct {
 
 type taskKey struct {
 	node, component, config string
-	target                  Version
+	target                  release.Version
 }
 
 func keyOf(r Record) taskKey { return taskKey{r.Node, r.Component, r.Config, r.Target} }
@@ -293,7 +294,7 @@ func (e *rollout) conclude(ctx context.Context, plan Plan) ([]Finding, error) {
 		switch old := n.record; {
 		case p.Action == ActionDone && old.State == Gated && (old.Disruption == DisruptionNone || old.More): // it expected a further task
 			err = n.enter(ctx, n.upgraded())
-		case p.Action != ActionHold, old.State == Upgraded && (old.Target == e.o.Target || e.o.Target == Version{}): // it was held afterwards
+		case p.Action != ActionHold, old.State == Upgraded && (old.Target == e.o.Target || e.o.Target == release.Version{}): // it was held afterwards
 		default:
 			reasons := blocking(p.Findings, ScopeNode)
 			found = append(found, reasons...)

@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/jobs/schedule"
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -82,7 +83,9 @@ const (
 func (s Software) String() string { return s.kind().Software }
 
 // At names the software in a version, such as "Talos v1.14.1".
-func (s Software) At(v Version) string { return strings.TrimSpace(s.String() + " " + v.String()) }
+func (s Software) At(v release.Version) string {
+	return strings.TrimSpace(s.String() + " " + v.String())
+}
 
 // Record is what the store keeps about a node in a run. It contains no secret.
 type Record struct {
@@ -116,8 +119,8 @@ type Record struct {
 	Failure string `json:"failure,omitempty"`
 
 	// From is the version before the upgrade, and Target the next stop.
-	From   Version `json:"from"`
-	Target Version `json:"target"`
+	From   release.Version `json:"from"`
+	Target release.Version `json:"target"`
 	// Schematic is the one that must run after the upgrade.
 	Schematic string `json:"schematic"`
 	Image     string `json:"image"`
@@ -212,10 +215,10 @@ func (r Record) ended() bool { return r.State == Upgraded || r.State == Failed |
 
 // Run is one upgrade of a cluster. If a process is killed, another one may continue the run.
 type Run struct {
-	ID       string   `json:"run"`
-	Cluster  string   `json:"cluster"`
-	Software Software `json:"software,omitempty"`
-	Target   Version  `json:"target"`
+	ID       string          `json:"run"`
+	Cluster  string          `json:"cluster"`
+	Software Software        `json:"software,omitempty"`
+	Target   release.Version `json:"target"`
 	// Follows is true if the target came from the inventory. The run then ends when the inventory names another one.
 	Follows  bool      `json:"follows,omitempty"`
 	Started  time.Time `json:"started"`

@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -81,15 +82,15 @@ func nextBootOf(seen talos.Running, d talos.Details, ordered string) nextBoot {
 }
 
 // entryVersion reads the name of a UKI.
-func entryVersion(entry string) (Version, bool) {
+func entryVersion(entry string) (release.Version, bool) {
 	tag, isTalos := verdict.EntryTag(entry)
-	v, _ := ParseVersion(tag) // another tag is no version that a node runs, or that is a target
+	v, _ := release.ParseVersion(tag) // another tag is no version that a node runs, or that is a target
 	return v, isTalos
 }
 
 // needsOnlyReboot reports whether an image is installed, or may be. The name of an entry has no schematic, so only our own
 // order proves that it is this image.
-func (b nextBoot) needsOnlyReboot(image string, target Version) bool {
+func (b nextBoot) needsOnlyReboot(image string, target release.Version) bool {
 	v, _ := entryVersion(b.unbooted)
 	return b.ordered == image && (b.unknown || b.unbooted != "" && v == target)
 }
@@ -104,7 +105,7 @@ var (
 func adviseResume(cluster string) string { return "run " + advice.Resume.Of(cluster).Inline() }
 
 // refusal returns the reason why a node can neither install an image nor just reboot into it. then says how to go on after the remedy.
-func (b nextBoot) refusal(cluster, node, host, image string, target Version, then string) (f Finding, refused bool) {
+func (b nextBoot) refusal(cluster, node, host, image string, target release.Version, then string) (f Finding, refused bool) {
 	const harm = "another installation would delete the version that it runs"
 	switch {
 	case b.needsOnlyReboot(image, target):
@@ -172,7 +173,7 @@ func (p planner) resumeFindings(m Machine) []Finding {
 }
 
 // installFindings returns at most one finding.
-func (m Machine) installFindings(cluster, image string, target Version) []Finding {
+func (m Machine) installFindings(cluster, image string, target release.Version) []Finding {
 	if !m.Running.Reached || m.DetailsErr != nil {
 		return nil
 	}
@@ -194,7 +195,7 @@ func (m Machine) installFindings(cluster, image string, target Version) []Findin
 }
 
 // describeReboot says why a node gets no installer.
-func (b nextBoot) describeReboot(target Version) string {
+func (b nextBoot) describeReboot(target release.Version) string {
 	if b.unknown {
 		return fmt.Sprintf("it may have installed %s already, so it is rebooted first, and only installs if it does not run that then", target)
 	}

@@ -14,7 +14,7 @@ import (
 // This file has the rules for versions of Talos that are newer than this program.
 
 // runsMinorOf reports whether a node is known to run the minor version of a target.
-func (m Machine) runsMinorOf(target Version) bool {
+func (m Machine) runsMinorOf(target release.Version) bool {
 	v, known := m.version()
 
 	return known && v.CompareMinor(target) == 0
@@ -68,7 +68,7 @@ func (p planner) chooseCanaries(plan Plan) []string {
 
 // describeNewerNode advises no downgrade for a node that has got a version which this program does not know. The revert of a
 // failed upgrade is the exception (I24).
-func (p planner) describeNewerNode(m Machine, running Version) Finding {
+func (p planner) describeNewerNode(m Machine, running release.Version) Finding {
 	const text = "it runs %s, which is newer than %s"
 
 	isReverted := slices.ContainsFunc(p.Machines, func(other Machine) bool { return other.repair })

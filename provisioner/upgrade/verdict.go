@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -181,8 +182,8 @@ func sameUUID(a, b string) bool {
 	return strings.EqualFold(a, b) || normal != "" && normal == identity.NormalizeUUID(b)
 }
 
-func sameVersion(text string, v Version) bool {
-	parsed, err := ParseVersion(text)
+func sameVersion(text string, v release.Version) bool {
+	parsed, err := release.ParseVersion(text)
 	return err == nil && parsed == v
 }
 

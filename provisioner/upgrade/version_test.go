@@ -8,21 +8,22 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-func version(t *testing.T, s string) upgrade.Version {
+func version(t *testing.T, s string) release.Version {
 	t.Helper()
-	v, err := upgrade.ParseVersion(s)
+	v, err := release.ParseVersion(s)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return v
 }
 
-func versions(t *testing.T, list ...string) []upgrade.Version {
+func versions(t *testing.T, list ...string) []release.Version {
 	t.Helper()
-	found := make([]upgrade.Version, 0, len(list))
+	found := make([]release.Version, 0, len(list))
 	for _, s := range list {
 		found = append(found, version(t, s))
 	}
@@ -41,7 +42,7 @@ func TestVersionsCompareAsSemverDoes(t *testing.T) {
 		}
 	}
 	for _, s := range []string{"", "v1.13", "1.13.9.1", "latest", "v1.13.9 ", "v1.13.-1", "v1.1234567.0", "v1.013.9", "v0.1.0"} {
-		if v, err := upgrade.ParseVersion(s); err == nil {
+		if v, err := release.ParseVersion(s); err == nil {
 			t.Errorf("%q is read as %s", s, v)
 		}
 	}
@@ -54,11 +55,11 @@ func FuzzParseVersion(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		v, err := upgrade.ParseVersion(s)
+		v, err := release.ParseVersion(s)
 		if err != nil {
 			return
 		}
-		again, err := upgrade.ParseVersion(v.String())
+		again, err := release.ParseVersion(v.String())
 		if err != nil || again != v || again.Compare(v) != 0 {
 			t.Errorf("%q: %s and %s, %v", s, v, again, err)
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/internal/util/wording"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
@@ -87,7 +88,7 @@ func checkStops(p planner, m Machine, n *PlanNode) (found []Finding) {
 }
 
 // firstToReadTags is the first version of Talos that refuses an image without a version.
-var firstToReadTags = Version{Major: 1, Minor: versions.TalosChecksSince}
+var firstToReadTags = release.Version{Major: 1, Minor: versions.TalosChecksSince}
 
 // refusalsOfStops leaves out the skew between components, which an upgrade of Talos does not change.
 var refusalsOfStops = map[versions.Rule]Code{
@@ -124,7 +125,7 @@ var refusalsOfConfigs = map[versions.Rule]Code{
 }
 
 // versionFinding words a fault that the node would have with a version of Talos.
-func (m Machine) versionFinding(code Code, fault versions.Fault, stop Version, cluster versions.Cluster) Finding {
+func (m Machine) versionFinding(code Code, fault versions.Fault, stop release.Version, cluster versions.Cluster) Finding {
 	if fault.Rule != versions.EtcdDowngrade {
 		return Find(code, m.Name, "it runs %s", fault)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/release"
 )
 
 // This file ends a run without completing it. Nothing here installs or reboots.
@@ -84,7 +85,7 @@ func (r *Runner) requireNoUnbooted(ctx context.Context, run Run, n Record) error
 	}
 	m := r.surveyNode(ctx, Member{Name: n.Node, Host: n.Host})
 	m.Last, m.orderNote = n, notes[n.Host]
-	if f, refused := m.nextBoot().refusal(r.o.Cluster, n.Node, n.Host, "the inventory's version", Version{}, adviseResume(r.o.Cluster)); refused && m.Running.Reached {
+	if f, refused := m.nextBoot().refusal(r.o.Cluster, n.Node, n.Host, "the inventory's version", release.Version{}, adviseResume(r.o.Cluster)); refused && m.Running.Reached {
 		return fmt.Errorf("%w: %s has installed %s without booting it (%s): %s", ErrParked, n.Node, n.Target, f.Code, f.Hint)
 	}
 	return nil

@@ -21,6 +21,7 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/jobs/rotate"
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/install"
@@ -93,7 +94,7 @@ type Upgrade struct {
 	api clients.Kubernetes
 	// software and target are what will run, and in which version.
 	software upgrade.Software
-	target   upgrade.Version
+	target   release.Version
 	// follows is true if the target came from the inventory.
 	follows bool
 	// automatic is true if no person asked for it. granted are the risks that only the inventory accepts.
@@ -287,7 +288,7 @@ func (u *Upgrade) abandon(ctx context.Context, runs upgrade.Store) (upgrade.Resu
 		return upgrade.Result{}, web.Invalid(err, "")
 	}
 	runner, err := upgrade.New(upgrade.Options{
-		Cluster: u.Request.Cluster, Target: upgrade.Version{Major: 1}, NoDrain: true, // Abandon uses neither of the last two
+		Cluster: u.Request.Cluster, Target: release.Version{Major: 1}, NoDrain: true, // Abandon uses neither of the last two
 		Members: u.listMembers, Talos: talosNodes{u}, Store: runs, Custom: custom, Holder: u.Holder, Publish: u.Publish, Log: u.Log,
 	})
 	if err != nil {

@@ -15,10 +15,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -76,7 +76,7 @@ func TestTheImageFactorysListIsKept(t *testing.T) {
 	u := Upgrade{Options: Options{
 		Factory: server.URL, Releases: filepath.Join(t.TempDir(), "cache", "versions.json"), Log: slog.New(slog.DiscardHandler),
 	}}
-	want := []upgrade.Version{{Major: 1, Minor: 12, Patch: 12}, {Major: 1, Minor: 13, Patch: 9}}
+	want := []release.Version{{Major: 1, Minor: 12, Patch: 12}, {Major: 1, Minor: 13, Patch: 9}}
 	asked := time.Now()
 	if got, kept := u.releases(t.Context()); cmp.Diff(want, got) != "" || !kept.IsZero() {
 		t.Errorf("asked: %v, kept %v", got, kept)

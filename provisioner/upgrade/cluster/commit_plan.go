@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/schematic"
@@ -42,7 +43,7 @@ func PlanCommit(ctx context.Context, o Options, commit source.Proposal) (web.Com
 			continue
 		}
 		for _, n := range plan.Nodes {
-			running[n.Node] = running[n.Node] || n.Version != (upgrade.Version{})
+			running[n.Node] = running[n.Node] || n.Version != (release.Version{})
 		}
 		plan = withoutForeignText(plan)
 		result.Unknown = append(result.Unknown, Uncompared(plan)...)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -17,9 +18,9 @@ func TestI9ThePlanOfACommitQuotesNoNodeAndNoCheck(t *testing.T) {
 		return []upgrade.Finding{f}
 	}
 	plan := withoutForeignText(upgrade.Plan{
-		Target: upgrade.Version{Major: 1, Minor: 14}, Snapshot: "/planted", Findings: append(quoting(upgrade.CodeCheckFailed, ""), quoting(upgrade.CodeManifest, "")...),
+		Target: release.Version{Major: 1, Minor: 14}, Snapshot: "/planted", Findings: append(quoting(upgrade.CodeCheckFailed, ""), quoting(upgrade.CodeManifest, "")...),
 		Nodes: []upgrade.PlanNode{{
-			Node: "n1", Action: upgrade.ActionUpgrade, Version: upgrade.Version{Major: 1, Minor: 13}, Findings: quoting(upgrade.CodeWrongMachine, "n1"),
+			Node: "n1", Action: upgrade.ActionUpgrade, Version: release.Version{Major: 1, Minor: 13}, Findings: quoting(upgrade.CodeWrongMachine, "n1"),
 			SchematicChange: &schematic.Diff{AddedExtensions: []string{"iscsi-tools"}, RemovedKernelArgs: []string{"token=planted"}},
 		}},
 	})

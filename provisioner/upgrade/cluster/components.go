@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/cluster/pending"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -135,7 +136,7 @@ func (t talosNodes) Manifests(ctx context.Context, host string) ([]map[string]an
 
 // chooseKubernetes sets the target to the version in the request.
 func (u *Upgrade) chooseKubernetes() error {
-	target, err := upgrade.ParseVersion(u.Request.ToKubernetes)
+	target, err := release.ParseVersion(u.Request.ToKubernetes)
 	if err != nil || target.Pre != "" {
 		return web.Invalid(fmt.Errorf("--kubernetes: %q is not a Kubernetes release: use a version such as v1.36.3, or `inventory` for the inventory's kubernetesVersion", u.Request.ToKubernetes), "")
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/pxe/assets"
@@ -35,7 +36,7 @@ func (u *Upgrade) checkExtensions(ctx context.Context, o upgrade.Options, plan u
 		return nil
 	}
 	isPublic := strings.TrimSuffix(u.Factory, "/") == assets.DefaultFactory
-	offered := map[upgrade.Version][]string{}
+	offered := map[release.Version][]string{}
 	var checked []string
 	for _, n := range plan.Nodes {
 		content := u.schematicOf(n.Image)
@@ -57,7 +58,7 @@ func (u *Upgrade) checkExtensions(ctx context.Context, o upgrade.Options, plan u
 	return found
 }
 
-func checkExtension(name string, version upgrade.Version, offered []string) []upgrade.Finding {
+func checkExtension(name string, version release.Version, offered []string) []upgrade.Finding {
 	if len(offered) == 0 || slices.Contains(offered, name) {
 		return nil
 	}
@@ -74,7 +75,7 @@ func checkExtension(name string, version upgrade.Version, offered []string) []up
 }
 
 // describeReplacement warns if the factory changes the driver, and not only its name.
-func describeReplacement(name, replacement string, version upgrade.Version) []upgrade.Finding {
+func describeReplacement(name, replacement string, version release.Version) []upgrade.Finding {
 	const proprietary = "nonfree"
 	if !strings.Contains(name, proprietary) || strings.Contains(replacement, proprietary) {
 		return nil
@@ -88,7 +89,7 @@ func describeReplacement(name, replacement string, version upgrade.Version) []up
 }
 
 // listExtensions returns nil if the factory does not tell. The pull before the first node then finds the mistake.
-func (u *Upgrade) listExtensions(ctx context.Context, version upgrade.Version) (names []string) {
+func (u *Upgrade) listExtensions(ctx context.Context, version release.Version) (names []string) {
 	var extensions []struct {
 		Name string `json:"name"`
 	}

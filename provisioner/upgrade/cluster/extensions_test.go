@@ -3,6 +3,7 @@ package cluster
 import (
 	"testing"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -11,7 +12,7 @@ func TestAnExtensionThatTheFactoryReplacesIsOnlyANote(t *testing.T) {
 	offered := []string{"siderolabs/nvidia-open-gpu-kernel-modules-lts"}
 
 	for _, name := range []string{"siderolabs/nonfree-kmod-nvidia-lts", "siderolabs/nonfree-kmod-nvidia"} {
-		found := checkExtension(name, upgrade.Version{Major: 1, Minor: 15}, offered)
+		found := checkExtension(name, release.Version{Major: 1, Minor: 15}, offered)
 		if len(found) != 1 || found[0].Blocks != upgrade.ScopeNote {
 			t.Errorf("%s: %+v", name, found)
 		}

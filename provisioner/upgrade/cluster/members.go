@@ -8,6 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machines"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -88,7 +89,7 @@ func (u *Upgrade) checkAddresses() error {
 func (u *Upgrade) withUnlocated(plan upgrade.Plan) upgrade.Plan {
 	for _, n := range u.unlocated() {
 		f := upgrade.Find(upgrade.CodeUnreachable, n.Name, "the inventory has no ip for it, and it was not found elsewhere")
-		plan.Nodes = append(plan.Nodes, upgrade.PlanNode{Node: n.Name, Action: upgrade.ActionHold, Stops: []upgrade.Version{}, Findings: []upgrade.Finding{f}})
+		plan.Nodes = append(plan.Nodes, upgrade.PlanNode{Node: n.Name, Action: upgrade.ActionHold, Stops: []release.Version{}, Findings: []upgrade.Finding{f}})
 	}
 	return plan
 }

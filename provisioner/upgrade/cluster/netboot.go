@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -22,7 +23,7 @@ type netBooter struct{ u *Upgrade }
 var _ upgrade.NetBoot = netBooter{}
 
 // node returns a node with the version that it will boot. A schematic replaces that of the inventory, unless it is empty.
-func (b netBooter) node(name string, target upgrade.Version, schematic string) (inventory.Node, error) {
+func (b netBooter) node(name string, target release.Version, schematic string) (inventory.Node, error) {
 	n, err := b.u.live.Node(name)
 	n.TalosVersion = target.String()
 	if schematic != "" && schematic != n.SchematicID {
@@ -31,7 +32,7 @@ func (b netBooter) node(name string, target upgrade.Version, schematic string) (
 	return n, err
 }
 
-func (b netBooter) May(name string, target upgrade.Version) error {
+func (b netBooter) May(name string, target release.Version) error {
 	n, err := b.node(name, target, "")
 	if err != nil {
 		return err
@@ -42,7 +43,7 @@ func (b netBooter) May(name string, target upgrade.Version) error {
 	return b.u.Controller.MayBootOver(n)
 }
 
-func (b netBooter) Boot(ctx context.Context, name string, target upgrade.Version) error {
+func (b netBooter) Boot(ctx context.Context, name string, target release.Version) error {
 	turns, err := runStore(b).Records(ctx, b.u.Request.Cluster, b.u.runID)
 	if err != nil {
 		return err
@@ -84,7 +85,7 @@ func (u *Upgrade) pullBootFiles(ctx context.Context, plan upgrade.Plan) error {
 		}
 		for _, r := range begun {
 			if p.Action == upgrade.ActionResume && r.Node == p.Node { // the plan has no versions for such a node
-				p.Stops, p.TargetSchematic = []upgrade.Version{r.Target, plan.Target}, r.Schematic
+				p.Stops, p.TargetSchematic = []release.Version{r.Target, plan.Target}, r.Schematic
 			}
 		}
 		for _, stop := range p.Stops {

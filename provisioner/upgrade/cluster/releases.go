@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/pxe/assets"
 )
@@ -27,7 +28,7 @@ const (
 // releases returns the versions that the Image Factory lists. If the factory does not answer, releases returns the last
 // list from a file, and kept is the time of this list. Without such a file it returns nothing, and package upgrade uses
 // its own list.
-func (u *Upgrade) releases(ctx context.Context) (releases []upgrade.Version, kept time.Time) {
+func (u *Upgrade) releases(ctx context.Context) (releases []release.Version, kept time.Time) {
 	file := u.Releases
 	releases, err := fetchReleases(ctx, u.FactoryClient, u.Factory)
 	if err == nil {
@@ -52,11 +53,11 @@ func checkReleased(factory string, o upgrade.Options, plan upgrade.Plan) []upgra
 	if !isCurrent || isInUse || target.Pre != "" || !slices.ContainsFunc(plan.Nodes, pullsFromPublicFactory) {
 		return nil
 	}
-	patches := slices.DeleteFunc(slices.Clone(o.Releases), func(v upgrade.Version) bool { return v.Major != target.Major || v.Minor != target.Minor })
+	patches := slices.DeleteFunc(slices.Clone(o.Releases), func(v release.Version) bool { return v.Major != target.Major || v.Minor != target.Minor })
 	if len(patches) == 0 {
 		return nil
 	}
-	newest := slices.MaxFunc(patches, upgrade.Version.Compare)
+	newest := slices.MaxFunc(patches, release.Version.Compare)
 	if target.Compare(newest) <= 0 {
 		return nil
 	}
@@ -69,7 +70,7 @@ func pullsFromPublicFactory(n upgrade.PlanNode) bool {
 	return n.Action == upgrade.ActionUpgrade && strings.HasPrefix(n.Image, upgrade.DefaultRegistry+"/")
 }
 
-func keepReleases(file string, releases []upgrade.Version) error {
+func keepReleases(file string, releases []release.Version) error {
 	list, err := json.Marshal(releases)
 	if err != nil {
 		return err
@@ -80,7 +81,7 @@ func keepReleases(file string, releases []upgrade.Version) error {
 	return os.WriteFile(file, list, 0o600) // an incomplete file is ignored later
 }
 
-func readKeptReleases(file string) ([]upgrade.Version, time.Time, error) {
+func readKeptReleases(file string) ([]release.Version, time.Time, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, time.Time{}, err
@@ -97,7 +98,7 @@ func readKeptReleases(file string) ([]upgrade.Version, time.Time, error) {
 	return releases, stat.ModTime(), nil
 }
 
-func fetchReleases(ctx context.Context, client *http.Client, factory string) ([]upgrade.Version, error) {
+func fetchReleases(ctx context.Context, client *http.Client, factory string) ([]release.Version, error) {
 	list, err := queryFactory(ctx, client, factory, "/versions")
 	if err != nil {
 		return nil, fmt.Errorf("query the Image Factory for its versions: %w", err)
@@ -130,14 +131,14 @@ func queryFactory(ctx context.Context, client *http.Client, factory, path string
 }
 
 // readReleases reads the Image Factory's list, which is a JSON array of tags. It ignores tags that are no version.
-func readReleases(r io.Reader) ([]upgrade.Version, error) {
+func readReleases(r io.Reader) ([]release.Version, error) {
 	var tags []string
 	if err := json.NewDecoder(r).Decode(&tags); err != nil {
 		return nil, fmt.Errorf("read the Image Factory's versions: %w", err)
 	}
-	var releases []upgrade.Version
+	var releases []release.Version
 	for _, tag := range tags {
-		if v, err := upgrade.ParseVersion(tag); err == nil {
+		if v, err := release.ParseVersion(tag); err == nil {
 			releases = append(releases, v)
 		}
 	}

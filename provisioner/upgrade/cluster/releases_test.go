@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/pxe/assets"
 )
@@ -34,8 +35,8 @@ func TestOnlyThePublicFactorysFreshListRefusesAnUnreleasedPatch(t *testing.T) {
 		node := upgrade.PlanNode{Action: upgrade.ActionUpgrade, Image: "factory.talos.dev/metal-installer/a:v1.14.40"}
 		s := scene{
 			factory: assets.DefaultFactory,
-			options: upgrade.Options{Releases: []upgrade.Version{{Major: 1, Minor: 14, Patch: 5}, {Major: 1, Minor: 14, Patch: 4}, {Major: 1, Minor: 15}}},
-			plan:    upgrade.Plan{Target: upgrade.Version{Major: 1, Minor: 14, Patch: 40}, Nodes: []upgrade.PlanNode{node, {Action: upgrade.ActionExclude}}},
+			options: upgrade.Options{Releases: []release.Version{{Major: 1, Minor: 14, Patch: 5}, {Major: 1, Minor: 14, Patch: 4}, {Major: 1, Minor: 15}}},
+			plan:    upgrade.Plan{Target: release.Version{Major: 1, Minor: 14, Patch: 40}, Nodes: []upgrade.PlanNode{node, {Action: upgrade.ActionExclude}}},
 		}
 		tc.change(&s)
 		s.plan.Findings = checkReleased(s.factory, s.options, s.plan)

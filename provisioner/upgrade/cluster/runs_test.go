@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -29,7 +30,7 @@ func TestTheStatusHasTheVersionOfTheLastFinishedTalosUpgrade(t *testing.T) {
 		{upgrade.SoftwareKubernetes, upgrade.Upgraded, "v1.36.0", "v1.13.9"},
 		{upgrade.SoftwareTalos, upgrade.Failed, "v1.14.1", "v1.13.9"},
 	} {
-		target, err := upgrade.ParseVersion(step.target)
+		target, err := release.ParseVersion(step.target)
 		if err != nil {
 			t.Fatal(err)
 		}

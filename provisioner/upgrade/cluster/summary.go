@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -65,7 +66,7 @@ func summarizeNode(plan upgrade.Plan, n upgrade.PlanNode) web.RolloutNode {
 		return node
 	}
 	if len(stops) == 0 { // it is held, or ahead of the target
-		stops = []upgrade.Version{plan.Target}
+		stops = []release.Version{plan.Target}
 	}
 	for _, stop := range stops {
 		if stop != n.Version {
@@ -95,7 +96,7 @@ func Uncompared(plan upgrade.Plan) []string {
 		if n.Action != upgrade.ActionExclude && n.SchematicUnknown() {
 			others = append(others, n.Node+": it is booting, and has not reported its schematic yet")
 		}
-		if n.Action != upgrade.ActionExclude && n.Version == (upgrade.Version{}) {
+		if n.Action != upgrade.ActionExclude && n.Version == (release.Version{}) {
 			silent = append(silent, n.Node)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -38,7 +39,7 @@ func (u *Upgrade) chooseTarget(ctx context.Context) error {
 	case u.Request.ToKubernetes != "":
 		return u.chooseKubernetes()
 	case u.Request.To != "":
-		if u.target, err = upgrade.ParseVersion(u.Request.To); err != nil {
+		if u.target, err = release.ParseVersion(u.Request.To); err != nil {
 			return web.Invalid(fmt.Errorf("--to: %w", err), "")
 		}
 		return nil
@@ -76,7 +77,7 @@ func (u *Upgrade) followInventory(flag string) error {
 	}
 	versions := slices.Sorted(maps.Keys(byVersion))
 	if len(versions) == 1 && versions[0] != "" {
-		if u.target, err = upgrade.ParseVersion(versions[0]); err != nil {
+		if u.target, err = release.ParseVersion(versions[0]); err != nil {
 			return web.Invalid(fmt.Errorf("%s: %w", u.kind().Version, err), "")
 		}
 		return nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -65,7 +66,7 @@ func (u *Upgrade) wanted(_ context.Context, r upgrade.Record) error {
 		return u.wantedConfig(folder, nodes[i], r)
 	}
 	text, schematic := u.versionOf(nodes[i]), rollout.ByVersion(u.kind(), nodes[i].SchematicID, "")
-	version, err := upgrade.ParseVersion(text)
+	version, err := release.ParseVersion(text)
 	goesBack := err == nil && u.kind().Version == rollout.TalosVersion && version.Compare(r.From) <= 0 && version.Compare(r.Target) <= 0
 	switch {
 	case err != nil || version != u.target:

@@ -13,7 +13,7 @@ import (
 )
 
 // clusterFindings returns the reasons that concern the whole cluster, and not a single node.
-func (r *Runner) clusterFindings(s survey, stops []upgrade.Version) []upgrade.Finding {
+func (r *Runner) clusterFindings(s survey, stops []release.Version) []upgrade.Finding {
 	found := r.Fitness(s.Survey)
 	if r.isTooNew() {
 		newest := release.NewestKubernetes() + 1
@@ -87,7 +87,7 @@ func (r *Runner) describeLeftOut(m machine) upgrade.Finding {
 }
 
 // nodeFindings returns the reasons not to upgrade one node.
-func (r *Runner) nodeFindings(m machine, stops []upgrade.Version) []upgrade.Finding {
+func (r *Runner) nodeFindings(m machine, stops []release.Version) []upgrade.Finding {
 	found := r.talosFindings(m, stops)
 	if m.err != nil {
 		return append(found, upgrade.Find(upgrade.CodeComponentsUnknown, m.Name, "it does not report its Kubernetes version: %v", m.err))
@@ -122,14 +122,14 @@ func (r *Runner) nodeFindings(m machine, stops []upgrade.Version) []upgrade.Find
 
 // talosFindings reports a Talos that cannot run a version on the way. A Talos that is newer than the library may also be
 // why the components are unknown, and with them the way.
-func (r *Runner) talosFindings(m machine, stops []upgrade.Version) []upgrade.Finding {
+func (r *Runner) talosFindings(m machine, stops []release.Version) []upgrade.Finding {
 	if !m.Running.Reached || r.isTooNew() { // either blocks the run already
 		return nil
 	}
 	if m.err != nil && len(stops) == 0 {
-		stops = []upgrade.Version{r.o.Target}
+		stops = []release.Version{r.o.Target}
 	}
-	runs, err := upgrade.ParseVersion(m.Running.Version)
+	runs, err := release.ParseVersion(m.Running.Version)
 	if err != nil && m.err != nil { // it may be restarting, and a run waits for that
 		return nil
 	}
@@ -151,7 +151,7 @@ func (r *Runner) holdStraggler(s survey, m machine) []upgrade.Finding {
 	if !known || reached.Compare(r.o.Target) < 0 || m.Running.Role != upgrade.Worker || !m.lags(talos.Kubelet, r.o.Target) {
 		return nil
 	}
-	found := r.talosFindings(m, []upgrade.Version{r.o.Target})
+	found := r.talosFindings(m, []release.Version{r.o.Target})
 	for i := range found {
 		found[i].Blocks = upgrade.ScopeNode
 	}
@@ -160,7 +160,7 @@ func (r *Runner) holdStraggler(s survey, m machine) []upgrade.Finding {
 
 // kubeletFindings reports a kubelet that is too old for the version of an API server. The API server would reject it,
 // and the pods of the node would stop.
-func (r *Runner) kubeletFindings(name string, k *upgrade.KubernetesNode, server upgrade.Version) []upgrade.Finding {
+func (r *Runner) kubeletFindings(name string, k *upgrade.KubernetesNode, server release.Version) []upgrade.Finding {
 	if k == nil {
 		return nil
 	}

@@ -3,12 +3,13 @@ package components
 import (
 	"strings"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // imageFor returns the image that a component gets for a version: the inventory's if that pins this version by a digest.
-func (m machine) imageFor(c talos.Component, version upgrade.Version) string {
+func (m machine) imageFor(c talos.Component, version release.Version) string {
 	switch runs, wanted := m.specs[c].Image, m.wanted[c]; {
 	case talos.ImageVersion(runs) == version.String():
 		return runs
@@ -21,7 +22,7 @@ func (m machine) imageFor(c talos.Component, version upgrade.Version) string {
 
 // imageOf replaces the version in the name of an image, and drops the digest, which would overrule it. The registry, the
 // name, and what follows the version in the tag of a kubelet stay the same.
-func imageOf(image string, version upgrade.Version) string {
+func imageOf(image string, version release.Version) string {
 	image, _, _ = strings.Cut(image, "@")
 	name, tag := image[:strings.LastIndexByte(image, ':')+1], image[strings.LastIndexByte(image, ':')+1:]
 	return name + version.String() + strings.TrimPrefix(tag, talos.ImageVersion(image))
@@ -29,8 +30,8 @@ func imageOf(image string, version upgrade.Version) string {
 
 // releaseOf returns an image with the release of its pre-release as the tag, and with the kubelet's variant. Without a
 // version, it is an example.
-func releaseOf(image string, v upgrade.Version) string {
-	if v == (upgrade.Version{}) {
+func releaseOf(image string, v release.Version) string {
+	if v == (release.Version{}) {
 		return "NAME:v1.36.3"
 	}
 	v.Pre = ""
@@ -51,7 +52,7 @@ func (r *Runner) wantedImages(name string) (map[talos.Component]string, error) {
 }
 
 // pinFindings says what becomes of a component that is pinned by a digest.
-func (r *Runner) pinFindings(m machine, c talos.Component, stops []upgrade.Version) []upgrade.Finding {
+func (r *Runner) pinFindings(m machine, c talos.Component, stops []release.Version) []upgrade.Finding {
 	runs, next := m.specs[c].Image, m.imageFor(c, r.o.Target)
 	find := func(scope upgrade.Scope, hint, format string, args ...any) []upgrade.Finding {
 		return []upgrade.Finding{variant(upgrade.Find(upgrade.CodeComponentImage, m.Name, format, args...), scope, hint)}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -33,7 +34,7 @@ func TestAnImageGetsTheDigestThatTheInventoryHasForTheTarget(t *testing.T) {
 		w := &s.machines[2]
 		w.specs[talos.Kubelet], w.wanted, w.wantedErr = talos.ComponentSpec{Image: tt.runs}, map[talos.Component]string{talos.Kubelet: tt.wanted}, tt.err
 		p := runner(t, "v1.35.5", fakeAPI{}, func(o *upgrade.Options) {
-			o.Stops, o.Releases = true, []upgrade.Version{{Major: 1, Minor: 34, Patch: 1}}
+			o.Stops, o.Releases = true, []release.Version{{Major: 1, Minor: 34, Patch: 1}}
 		}).plan(s)
 		var scopes upgrade.Scope
 		for _, f := range p.All() {

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -47,7 +48,7 @@ func covered() (first, last int) {
 }
 
 // removedIn returns the minor version that removes the option on the way between two versions, or 0.
-func (o option) removedIn(from, to upgrade.Version) int {
+func (o option) removedIn(from, to release.Version) int {
 	for _, minor := range removals()[o] {
 		if from.Minor < minor && minor <= to.Minor {
 			return minor
@@ -91,7 +92,7 @@ func settingsOf(c talos.Component, spec talos.ComponentSpec) []setting {
 }
 
 // optionFindings reports the options with which a component would not start, and the gates for which that is unknown.
-func optionFindings(cluster, node string, c talos.Component, spec talos.ComponentSpec, from, to upgrade.Version) []upgrade.Finding {
+func optionFindings(cluster, node string, c talos.Component, spec talos.ComponentSpec, from, to release.Version) []upgrade.Finding {
 	if from.Minor >= to.Minor {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -43,7 +44,7 @@ func TestAnOptionThatTheTargetRejectsBlocksAndAnUncheckedGateIsNamed(t *testing.
 		"flag of Talos":          {talos.APIServer, talos.ComponentSpec{Args: []string{"--cloud-provider=external"}, TalosFlags: []string{"cloud-provider"}}, 32, 33, "", ""},
 	} {
 		var scopes upgrade.Scope
-		for _, f := range optionFindings("prod", "n", tt.component, tt.spec, upgrade.Version{Major: 1, Minor: tt.from}, upgrade.Version{Major: 1, Minor: tt.to, Patch: 1}) {
+		for _, f := range optionFindings("prod", "n", tt.component, tt.spec, release.Version{Major: 1, Minor: tt.from}, release.Version{Major: 1, Minor: tt.to, Patch: 1}) {
 			if scopes += f.Blocks; !strings.Contains(f.Text, tt.names) || strings.Contains(f.Text, "hunter2") {
 				t.Errorf("%s: %v, want %s", name, f, tt.names)
 			}

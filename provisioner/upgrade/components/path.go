@@ -5,7 +5,6 @@ import (
 
 	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // knownReleases are the newest patches of each minor version of Kubernetes. A run over several minor versions stops at them.
@@ -14,13 +13,13 @@ var knownReleases = release.ListKubernetesPatches()
 // path returns the stops between two versions. API servers may only be upgraded from one minor version to the next
 // (https://kubernetes.io/releases/version-skew-policy/), so each minor version in between is a stop, with its newest
 // known patch. If from is not older than to, there are no stops.
-func path(from, to upgrade.Version, releases []upgrade.Version) []upgrade.Version {
+func path(from, to release.Version, releases []release.Version) []release.Version {
 	if from.Compare(to) >= 0 {
 		return nil
 	}
-	var stops []upgrade.Version
+	var stops []release.Version
 	for minor := from.Minor + 1; minor < to.Minor; minor++ {
-		stop := upgrade.Version{Major: to.Major, Minor: minor} // the first patch always exists
+		stop := release.Version{Major: to.Major, Minor: minor} // the first patch always exists
 		for _, r := range releases {
 			if r.Major == to.Major && r.Minor == minor && r.Compare(stop) > 0 {
 				stop = r
@@ -32,7 +31,7 @@ func path(from, to upgrade.Version, releases []upgrade.Version) []upgrade.Versio
 }
 
 // stops returns the versions that the cluster will run one after the other.
-func (r *Runner) stops(s survey) []upgrade.Version {
+func (r *Runner) stops(s survey) []release.Version {
 	from, known := s.oldest(controlPlaneComponents...)
 	if !known {
 		return nil

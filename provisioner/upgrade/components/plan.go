@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -58,10 +59,10 @@ func (r *Runner) plan(s survey) plan {
 }
 
 // planNode makes the plan of one node, without its findings.
-func (r *Runner) planNode(s survey, m machine, stop upgrade.Version, stops []upgrade.Version) upgrade.PlanNode {
+func (r *Runner) planNode(s survey, m machine, stop release.Version, stops []release.Version) upgrade.PlanNode {
 	n := upgrade.PlanNode{
 		Node: m.Name, Host: m.Host, Role: m.Running.Role, Action: upgrade.ActionDone, Schematic: m.Running.Schematic,
-		Leader: s.Etcd.Leader() == m.Name, Stops: []upgrade.Version{}, Findings: []upgrade.Finding{},
+		Leader: s.Etcd.Leader() == m.Name, Stops: []release.Version{}, Findings: []upgrade.Finding{},
 	}
 	n.Version, _ = m.oldest()
 	for _, c := range allComponents {
@@ -81,7 +82,7 @@ func (r *Runner) planNode(s survey, m machine, stop upgrade.Version, stops []upg
 
 // schedule puts the nodes into order: the control planes one at a time, then the workers, as many at a time as may be
 // unavailable. The first turn upgrades the first component that any node still needs.
-func (r *Runner) schedule(p *plan, s survey, stop upgrade.Version) {
+func (r *Runner) schedule(p *plan, s survey, stop release.Version) {
 	var controlPlanes, workers []upgrade.Turn
 	for _, n := range p.Nodes {
 		if n.Action != upgrade.ActionUpgrade {
@@ -123,7 +124,7 @@ func (r *Runner) schedule(p *plan, s survey, stop upgrade.Version) {
 }
 
 // task returns the turn of one component on one node.
-func (r *Runner) task(m machine, c talos.Component, stop upgrade.Version, more bool) upgrade.Task {
+func (r *Runner) task(m machine, c talos.Component, stop release.Version, more bool) upgrade.Task {
 	record := r.NewRecord(m.Machine)
 	record.From, _ = m.oldest()
 	if m.Last.State == upgrade.Gated && m.Last.Target == stop { // it is between two of its turns
@@ -134,7 +135,7 @@ func (r *Runner) task(m machine, c talos.Component, stop upgrade.Version, more b
 }
 
 // pulls returns the images of all stops. If one does not exist, the run ends before a node is touched.
-func (r *Runner) pulls(s survey, stops []upgrade.Version) []upgrade.Pull {
+func (r *Runner) pulls(s survey, stops []release.Version) []upgrade.Pull {
 	var pulls []upgrade.Pull
 	for _, m := range s.machines {
 		for _, c := range allComponents {

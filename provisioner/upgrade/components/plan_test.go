@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -64,7 +65,7 @@ type fakeNodes struct{ Nodes }
 
 func runner(t *testing.T, target string, api fakeAPI, change func(*upgrade.Options)) *Runner {
 	t.Helper()
-	to, err := upgrade.ParseVersion(target)
+	to, err := release.ParseVersion(target)
 	if err != nil {
 		t.Fatal(err)
 	}

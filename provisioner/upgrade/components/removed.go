@@ -3,6 +3,7 @@ package components
 import (
 	"context"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -16,7 +17,7 @@ func (r *Runner) removedKinds(ctx context.Context) []upgrade.Finding {
 	}
 	var found []upgrade.Finding
 	for _, k := range kinds {
-		removed, err := upgrade.ParseVersion(k.RemovedIn + ".0")
+		removed, err := release.ParseVersion(k.RemovedIn + ".0")
 		if err == nil && removed.Compare(r.o.Target) <= 0 {
 			found = append(found, upgrade.Find(upgrade.CodeObsolete, "", "a client requested %s, which is removed in Kubernetes %s", k.Name, k.RemovedIn))
 		}

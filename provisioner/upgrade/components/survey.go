@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -31,8 +32,8 @@ type machine struct {
 // version returns the version of a component. If the machine config names a newer version than the one that runs, the
 // running version counts. version returns false if the node does not have the component, or if the name of its image
 // does not contain a version.
-func (m machine) version(c talos.Component) (upgrade.Version, bool) {
-	configured, err := upgrade.ParseVersion(talos.ImageVersion(m.specs[c].Image))
+func (m machine) version(c talos.Component) (release.Version, bool) {
+	configured, err := release.ParseVersion(talos.ImageVersion(m.specs[c].Image))
 	if err != nil {
 		return configured, false
 	}
@@ -40,20 +41,20 @@ func (m machine) version(c talos.Component) (upgrade.Version, bool) {
 	if c == talos.Kubelet && m.Kubernetes != nil {
 		running = versions.Of(m.Kubernetes.Kubelet)
 	}
-	if older, err := upgrade.ParseVersion(running); err == nil && older.Compare(configured) < 0 {
+	if older, err := release.ParseVersion(running); err == nil && older.Compare(configured) < 0 {
 		return older, true
 	}
 	return configured, true
 }
 
 // lags reports whether the node has the component in a version before stop.
-func (m machine) lags(c talos.Component, stop upgrade.Version) bool {
+func (m machine) lags(c talos.Component, stop release.Version) bool {
 	v, known := m.version(c)
 	return known && v.Compare(stop) < 0
 }
 
 // oldest returns the oldest version of its components.
-func (m machine) oldest() (upgrade.Version, bool) {
+func (m machine) oldest() (release.Version, bool) {
 	return survey{machines: []machine{m}}.oldest(allComponents...)
 }
 
@@ -65,7 +66,7 @@ type survey struct {
 }
 
 // oldest returns the oldest version of some components on the nodes that are upgraded.
-func (s survey) oldest(components ...talos.Component) (oldest upgrade.Version, known bool) {
+func (s survey) oldest(components ...talos.Component) (oldest release.Version, known bool) {
 	for _, m := range s.machines {
 		for _, c := range components {
 			if v, ok := m.version(c); ok && (!known || v.Compare(oldest) < 0) {

@@ -12,6 +12,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/internal/safety/guard"
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -55,7 +56,7 @@ func (c change) Verify(ctx context.Context, w *upgrade.Work) error {
 // taskKind is the same for the tasks that make one change to nodes of one role.
 type taskKind struct {
 	role, component string
-	target          upgrade.Version
+	target          release.Version
 }
 
 func (n node) taskKind() taskKind {
@@ -172,7 +173,7 @@ func (n node) checkKubelet(ctx context.Context) error {
 }
 
 // atLeast lets a component pass that is ahead of an intermediate version, and so was left as it is.
-func atLeast(version string, target upgrade.Version) bool {
-	v, err := upgrade.ParseVersion(versions.Of(version))
+func atLeast(version string, target release.Version) bool {
+	v, err := release.ParseVersion(versions.Of(version))
 	return err == nil && v.Compare(target) >= 0
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -19,7 +20,7 @@ func (r *Runner) holdsVIP(ctx context.Context, host string) bool {
 }
 
 // vipFindings announces handOverVIP in a plan.
-func vipFindings(s survey, m machine, stop upgrade.Version) []upgrade.Finding {
+func vipFindings(s survey, m machine, stop release.Version) []upgrade.Finding {
 	restarts := m.lags(talos.APIServer, stop) || m.lags(talos.Scheduler, stop)
 	if !m.holdsVIP || !restarts || !hasHeir(s.Survey, m.Name) {
 		return nil
