@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/e2e/fleet"
+	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/host"
@@ -55,7 +56,7 @@ func TestAProgramWithoutADaemonRestoresOnlyWhatItHasPlanned(t *testing.T) {
 	}
 	errBusy := errors.New("other work cannot be ended")
 	busy := func(context.Context, web.RestorePlan) error { return errBusy }
-	if err := restoreWith("another").Run(t.Context(), busy); !errors.As(err, new(cluster.Refused)) {
+	if err := restoreWith("another").Run(t.Context(), busy); !errors.As(err, new(live.Refused)) {
 		t.Errorf("another digest: %v", err)
 	}
 	if err := restoreWith(plan.Digest).Run(t.Context(), busy); !errors.Is(err, errBusy) || s.report().Recoveries != 0 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/provisioner/daemon"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -204,7 +205,7 @@ func (j *rolloutJob) review() error {
 		return cmp.Or(err, dryRunStatus(j.planned))
 	}
 	err := cluster.Admit(j.planned, j.request.Continue)
-	if _, refused := errors.AsType[cluster.Refused](err); refused {
+	if _, refused := errors.AsType[live.Refused](err); refused {
 		return &statusError{exitRefused, err.Error()}
 	}
 	return webStatus(err)

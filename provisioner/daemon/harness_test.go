@@ -11,13 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/install"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -81,7 +81,7 @@ func (h *fakeHost) Prepare(ctx context.Context, _ install.Plan) error {
 	return h.prepare(ctx, nth)
 }
 
-func (*fakeHost) BackupConfig() cluster.BackupConfig { return cluster.BackupConfig{} }
+func (*fakeHost) BackupConfig() backup.Config { return backup.Config{} }
 
 func (*fakeHost) Fingerprint(source.Generation, inventory.Node) (string, error) {
 	return "", errors.ErrUnsupported

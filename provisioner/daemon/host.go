@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 
+	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/internal/cluster/probe"
 	"github.com/talos-provision/provision/inventory"
@@ -47,7 +48,7 @@ type Host interface {
 	Restore(ctx context.Context, r web.RestoreRequest, by string, g source.Generation, publish func(store.Event)) (*cluster.Restore, error)
 
 	// BackupConfig returns the settings of etcd backups.
-	BackupConfig() cluster.BackupConfig
+	BackupConfig() backup.Config
 	// Backups returns the etcd backups of a cluster.
 	Backups(ctx context.Context, name string, g source.Generation) (*cluster.Backups, error)
 	// VerifySnapshotFile verifies a snapshot without a backup storage.

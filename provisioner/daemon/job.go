@@ -6,10 +6,11 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/live"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/util/fault"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -196,7 +197,7 @@ var outcomes = []struct {
 	{upgrade.ErrClosed, web.UpgradeRefused, store.PastStopped},
 	{upgrade.ErrWithdrawn, web.UpgradeRefused, store.PastStopped},
 	{upgrade.ErrUnfinished, web.UpgradeRefused, store.PastFailed},
-	{upgrade.ErrLocked, web.UpgradeRefused, store.PastFailed},
+	{guard.ErrLocked, web.UpgradeRefused, store.PastFailed},
 	{upgrade.ErrParked, web.UpgradeRefused, store.PastFailed},
 	{upgrade.ErrFailed, web.UpgradeFailed, store.PastFailed},
 	{upgrade.ErrHeld, web.UpgradeRefused, store.PastFailed},
@@ -205,7 +206,7 @@ var outcomes = []struct {
 // withOutcome decides how a job has ended.
 func withOutcome(p store.Past, err error) (past store.Past, outcome string) {
 	p.Outcome, outcome = store.PastFailed, web.UpgradeFailed
-	if _, refused := errors.AsType[cluster.Refused](err); refused {
+	if _, refused := errors.AsType[live.Refused](err); refused {
 		outcome = web.UpgradeRefused
 	} else if err == nil {
 		outcome = web.UpgradeDone

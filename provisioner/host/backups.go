@@ -3,13 +3,14 @@ package host
 import (
 	"context"
 
+	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // BackupConfig returns the settings of etcd backups.
-func (h *Host) BackupConfig() cluster.BackupConfig { return h.opts.Upgrades.Backup }
+func (h *Host) BackupConfig() backup.Config { return h.opts.Upgrades.Backup }
 
 // Backups returns the etcd backups of a cluster.
 func (h *Host) Backups(ctx context.Context, name string, g source.Generation) (*cluster.Backups, error) {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/safety/outlet"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
@@ -71,7 +72,7 @@ type Options struct {
 // Upgrades are the options for upgrades and removals.
 type Upgrades struct {
 	Config cluster.Config
-	Backup cluster.BackupConfig
+	Backup backup.Config
 	// SettingsFile is the file that these options were read from, for messages. It may be empty.
 	SettingsFile string
 	// Factory is the URL of the Image Factory, and Releases the file with its list of versions.

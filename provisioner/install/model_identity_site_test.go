@@ -23,6 +23,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
@@ -230,8 +231,8 @@ func (h siteHost) Controller(i install.Inventory, onEvent func(store.Event)) (*i
 	return h.world.Controller(i, h.state, budgets(), onEvent)
 }
 
-func (h siteHost) BackupConfig() cluster.BackupConfig {
-	return cluster.BackupConfig{Recipients: []string{h.key.Recipient().String()}, Folder: h.path("backups"), Keep: keepSnapshots, Interval: backupInterval}
+func (h siteHost) BackupConfig() backup.Config {
+	return backup.Config{Recipients: []string{h.key.Recipient().String()}, Folder: h.path("backups"), Keep: keepSnapshots, Interval: backupInterval}
 }
 
 func (h siteHost) options(name string, g source.Generation) cluster.Options {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // cluster is an emulated Talos cluster, and what the inventory has about it. The world's lock protects it.
@@ -126,7 +126,7 @@ type kubernetes struct {
 	epoch   int
 }
 
-func (k kubernetes) Nodes(context.Context) (nodes []upgrade.KubernetesNode, err error) {
+func (k kubernetes) Nodes(context.Context) (nodes []guard.KubernetesNode, err error) {
 	k.w.mu.Lock()
 	defer k.w.mu.Unlock()
 	if !k.w.clusters[k.cluster].quorate() {
@@ -134,7 +134,7 @@ func (k kubernetes) Nodes(context.Context) (nodes []upgrade.KubernetesNode, err 
 	}
 	for _, m := range k.w.machines {
 		if s := m.system; s != nil && s.cluster == k.cluster {
-			nodes = append(nodes, upgrade.KubernetesNode{Name: s.hostname, Addresses: []string{s.address}, Ready: m.talos == configuredNow})
+			nodes = append(nodes, guard.KubernetesNode{Name: s.hostname, Addresses: []string{s.address}, Ready: m.talos == configuredNow})
 		}
 	}
 	return nodes, nil

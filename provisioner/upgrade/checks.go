@@ -8,6 +8,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/boots"
 	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // nodeCheck finds reasons not to change a node. It also fills in the plan of the node, so a check can use what earlier
@@ -148,13 +149,13 @@ func checkAPI(p planner, m Machine, n *PlanNode) []Finding {
 	n.API, n.APIReason = ChooseAPI(n.Version, args)
 	lifecycle, _ := ChooseAPI(n.Version, false)
 	switch {
-	case p.API == Lifecycle && args && lifecycle == Lifecycle:
-		n.API, n.APIReason = Lifecycle, "requested with --api"
-		return []Finding{Find(CodeKernelArgsDrop, m.Name, "the %s API would drop machine.install.extraKernelArgs (siderolabs/talos#13967)", Lifecycle)}
-	case p.API == Legacy && lifecycle == Lifecycle:
-		n.API, n.APIReason = Legacy, "requested with --api"
-	case args && lifecycle == Lifecycle:
-		return []Finding{Find(CodeKernelArgs, m.Name, "the %s API is used, because it keeps machine.install.extraKernelArgs, and the %s API drops them (siderolabs/talos#13967)", Legacy, Lifecycle)}
+	case p.API == talos.Lifecycle && args && lifecycle == talos.Lifecycle:
+		n.API, n.APIReason = talos.Lifecycle, "requested with --api"
+		return []Finding{Find(CodeKernelArgsDrop, m.Name, "the %s API would drop machine.install.extraKernelArgs (siderolabs/talos#13967)", talos.Lifecycle)}
+	case p.API == talos.Legacy && lifecycle == talos.Lifecycle:
+		n.API, n.APIReason = talos.Legacy, "requested with --api"
+	case args && lifecycle == talos.Lifecycle:
+		return []Finding{Find(CodeKernelArgs, m.Name, "the %s API is used, because it keeps machine.install.extraKernelArgs, and the %s API drops them (siderolabs/talos#13967)", talos.Legacy, talos.Lifecycle)}
 	}
 	return nil
 }

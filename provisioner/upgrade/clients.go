@@ -6,6 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
 	"github.com/talos-provision/provision/internal/safety/guard"
@@ -18,7 +19,7 @@ import (
 // Talos is the Talos API of all nodes. Each call opens its own connection, straight to the node. The errors are those
 // of package talos.
 type Talos interface {
-	EtcdAPI
+	verdict.EtcdAPI
 	// Inspect returns what a node reports about itself. Its Err says why something is missing.
 	Inspect(ctx context.Context, host string) talos.Running
 	Details(ctx context.Context, host string) (talos.Details, error)
@@ -66,7 +67,7 @@ type Kubernetes interface {
 	// Version returns the version of the API server, such as v1.36.3.
 	Version(ctx context.Context) (string, error)
 	// Nodes returns all Node objects.
-	Nodes(ctx context.Context) ([]KubernetesNode, error)
+	Nodes(ctx context.Context) ([]guard.KubernetesNode, error)
 	// CheckDrains returns the pods of each node that cannot be evicted now, with the reason: a PodDisruptionBudget
 	// forbids it, or the pod has no controller. unevictable has those of them for which a drain is refused.
 	CheckDrains(ctx context.Context) (all, unevictable map[string][]string, err error)
@@ -75,7 +76,7 @@ type Kubernetes interface {
 	Cordon(ctx context.Context, node, run, reason string) (ours bool, err error)
 	// Drain evicts the pods of a node, as the budgets allow.
 	Drain(ctx context.Context, node string, timeout time.Duration, progress func(string)) error
-	// Attached returns the volumes that a drained node still has to detach. It returns ErrVolumesHidden if the
+	// Attached returns the volumes that a drained node still has to detach. It returns guard.ErrVolumesHidden if the
 	// kubeconfig does not allow us to see them.
 	Attached(ctx context.Context, node string) ([]string, error)
 	// Uncordon removes our mark and the cordon. It changes nothing on a node without our mark.
@@ -93,13 +94,6 @@ type Kubernetes interface {
 	MirrorPods(ctx context.Context, node string) (map[string]string, error)
 }
 
-// ErrVolumesHidden is returned if the user of the kubeconfig may drain nodes, but not see their volumes.
-var ErrVolumesHidden = guard.ErrVolumesHidden
-
-// KubernetesNode is a Node object: its Name, Addresses, Labels and Taints, the version of its Kubelet, and whether it is Ready,
-// Unschedulable, and cordoned by this program (Ours).
-type KubernetesNode = guard.KubernetesNode
-
 // BMC helps with a machine that did not come back after a reboot.
 type BMC interface {
 	// PowerState returns a state such as "On" or "Off".
@@ -112,13 +106,10 @@ type BMC interface {
 	CanBootOver(node string) bool
 }
 
-// ErrLocked is returned by a Locker if another controller upgrades the cluster.
-var ErrLocked = guard.ErrLocked
-
 // Locker prevents two upgrades of one cluster. A lock ends with the process that holds it, or soon after, also
 // if the process is killed.
 type Locker interface {
-	// Lock returns a function that releases the lock, or an ErrLocked that names the holder.
+	// Lock returns a function that releases the lock, or a guard.ErrLocked that names the holder.
 	Lock(ctx context.Context, cluster, holder string) (release func(context.Context) error, err error)
 }
 

@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -67,7 +69,7 @@ type Machine struct {
 	Details    talos.Details
 	DetailsErr error
 	// Kubernetes is its Node object, or nil if there is none.
-	Kubernetes *KubernetesNode
+	Kubernetes *guard.KubernetesNode
 	// Budgets are the pods of the node that cannot be evicted now, with the reasons. Unevictable are those of them that
 	// neither a cordon nor waiting will set free, such as pods without a controller.
 	Budgets, Unevictable []string
@@ -97,12 +99,12 @@ func (m Machine) version() (release.Version, bool) {
 // Survey describes a cluster at one moment.
 type Survey struct {
 	Machines []Machine
-	Etcd     Etcd
+	Etcd     verdict.Etcd
 	// Kubernetes is the version of the API server. KubernetesErr says why the API did not answer.
 	Kubernetes    string
 	KubernetesErr error
 	// Strangers are Node objects that belong to none of the machines.
-	Strangers []KubernetesNode
+	Strangers []guard.KubernetesNode
 
 	// firstRole must finish a change of the cluster's secrets before the other role begins. It is empty for other changes.
 	firstRole string

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/clock"
@@ -185,11 +186,11 @@ func (r *Runner) tellSkips(ctx context.Context) error {
 }
 
 // surveyEtcdNow only asks about etcd. It returns its state, and the reasons why it cannot lose the node now.
-func (n *node) surveyEtcdNow(ctx context.Context) (Etcd, []Finding, error) {
+func (n *node) surveyEtcdNow(ctx context.Context) (verdict.Etcd, []Finding, error) {
 	r := n.r
 	members, err := r.o.Members(ctx)
 	if err != nil {
-		return Etcd{}, nil, fmt.Errorf("list the nodes of %s: %w", r.o.Cluster, err)
+		return verdict.Etcd{}, nil, fmt.Errorf("list the nodes of %s: %w", r.o.Cluster, err)
 	}
 	s := Survey{Machines: make([]Machine, len(members))}
 	for i, m := range members {

@@ -51,7 +51,7 @@ func (n *node) runInstaller(ctx context.Context) (transition, error) {
 		case n.record.wasReinstalled(before):
 			return transition{State: Verifying, Message: "it was reinstalled with " + before.Version}, nil
 		}
-		if n.record.API == Legacy {
+		if n.record.API == talos.Legacy {
 			if err := n.readyToGoDown(ctx); err != nil {
 				return transition{}, err
 			}
@@ -113,7 +113,7 @@ func (n *node) pauseInstall(ctx context.Context, busy bool, deadline time.Time) 
 
 // hasBootedInstallation reports whether a node has rebooted since an order to install, and so needs no second one.
 func (n *node) hasBootedInstallation(seen talos.Running) bool {
-	return n.installing() && booted(n.record, seen) && (n.record.API == Legacy || sameVersion(seen.Version, n.record.Target))
+	return n.installing() && booted(n.record, seen) && (n.record.API == talos.Legacy || sameVersion(seen.Version, n.record.Target))
 }
 
 // wasReinstalled reports whether a node has got the Talos of its turn by a new installation.
@@ -161,7 +161,7 @@ func (n *node) installOnce(run context.Context) (transition, error) {
 	defer cancel()
 	n.record.Lines = nil
 	order := installOrder{n: n}
-	legacy := n.record.API == Legacy
+	legacy := n.record.API == talos.Legacy
 	request := talos.UpgradeRequest{
 		Image: n.record.Image, API: n.record.API, Line: n.keepLine, Timeout: n.r.o.Timeouts.Install,
 		Check: func(seen talos.Running, d talos.Details) error { return order.check(ctx, seen, d) },
@@ -186,7 +186,7 @@ func (n *node) installOnce(run context.Context) (transition, error) {
 	case errors.As(err, new(*failure)):
 		return transition{}, err
 	case errors.Is(err, talos.ErrNotSupported) && !legacy:
-		return transition{State: Drained, Message: "it does not support the lifecycle API", Change: func(r *Record) { r.API = Legacy }}, nil
+		return transition{State: Drained, Message: "it does not support the lifecycle API", Change: func(r *Record) { r.API = talos.Legacy }}, nil
 	case legacy && countsAsOrdered(run, err):
 		return legacyOrdered(), nil
 	case err != nil:

@@ -46,7 +46,7 @@ func (o *installOrder) check(ctx context.Context, seen talos.Running, d talos.De
 	switch {
 	case seen.BootID != r.BootID:
 		return fmt.Errorf("its boot ID is now %q, and not %s", seen.BootID, r.BootID)
-	case seen.Stage == stageUpgrading && r.API == Legacy && n.ordered == r.Image:
+	case seen.Stage == stageUpgrading && r.API == talos.Legacy && n.ordered == r.Image:
 		o.instead = legacyOrdered()
 		return errNoOrderNeeded
 	case seen.Stage == stageUpgrading:

@@ -122,7 +122,7 @@ func (i interruptedOrder) Reboot(ctx context.Context, host string, mode talos.Re
 
 func (i interruptedOrder) Upgrade(ctx context.Context, host string, request talos.UpgradeRequest) error {
 	upgradeNode := func() error { return i.world.Upgrade(ctx, host, request) }
-	if request.API != upgrade.Legacy {
+	if request.API != talos.Legacy {
 		return upgradeNode()
 	}
 	return i.send(upgradeNode)

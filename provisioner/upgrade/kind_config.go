@@ -131,7 +131,7 @@ func (k configChange) Plan(ctx context.Context, s Survey) (Plan, []Task, error) 
 	plan.Findings = slices.Concat(plan.Findings, trust, stranded, breakingFindings(plan), k.observerFindings(plan))
 	tasks := k.r.rebootTasks(plan, func(p PlanNode, r *Record) {
 		d := p.machine.Drift
-		r.API, r.Config, r.NewHost, r.Keys, r.Component = Lifecycle, d.Digest, d.NewHost, d.Keys, componentStaged
+		r.API, r.Config, r.NewHost, r.Keys, r.Component = talos.Lifecycle, d.Digest, d.NewHost, d.Keys, componentStaged
 		if r.Message = strings.Join(d.Keys, ", "); d.Live || !d.Reboot {
 			r.Disruption, r.Component, r.More = DisruptionTrial, componentLive, d.Reboot
 		}

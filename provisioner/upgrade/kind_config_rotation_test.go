@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -125,7 +126,7 @@ func TestAPassChangesNoNodeWhileAMemberWouldMissIt(t *testing.T) {
 			c.boxes["w-1"].away, o.Exclude = true, []string{"w-1"}
 		},
 		"not in the inventory": func(c *passConfigs, _ *upgrade.Options) {
-			c.strangers = []upgrade.KubernetesNode{{Name: "other", Addresses: []string{"10.0.9.9"}, Ready: true}}
+			c.strangers = []guard.KubernetesNode{{Name: "other", Addresses: []string{"10.0.9.9"}, Ready: true}}
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {

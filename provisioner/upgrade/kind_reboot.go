@@ -1,6 +1,10 @@
 package upgrade
 
-import "context"
+import (
+	"context"
+
+	"github.com/talos-provision/provision/provisioner/talos"
+)
 
 // rollingReboot reboots each node once, and changes nothing else.
 type rollingReboot struct{ r *Runner }
@@ -24,7 +28,7 @@ func checkRebooted(_ planner, m Machine, n *PlanNode) []Finding {
 
 func (k rollingReboot) Plan(_ context.Context, s Survey) (Plan, []Task, error) {
 	plan := MakePlan(k.r.o, s)
-	return plan, k.r.rebootTasks(plan, func(_ PlanNode, r *Record) { r.API, r.Message = Lifecycle, "a reboot" }), nil
+	return plan, k.r.rebootTasks(plan, func(_ PlanNode, r *Record) { r.API, r.Message = talos.Lifecycle, "a reboot" }), nil
 }
 
 func (rollingReboot) Apply(context.Context, *Work) error  { return nil }

@@ -16,6 +16,7 @@ import (
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/cluster/clusters"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
 	"github.com/talos-provision/provision/inventory"
@@ -314,7 +315,7 @@ func (k rackKube) DeleteNode(ctx context.Context, node string) error {
 		if k.box(node) != nil {
 			k.blame("the Node object %s is deleted while its kubelet runs", node)
 		}
-		k.strangers = slices.DeleteFunc(k.strangers, func(n upgrade.KubernetesNode) bool { return n.Name == node })
+		k.strangers = slices.DeleteFunc(k.strangers, func(n guard.KubernetesNode) bool { return n.Name == node })
 		return nil
 	})
 }

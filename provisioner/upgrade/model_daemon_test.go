@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/cluster/controllers"
+	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/util/release"
@@ -47,7 +49,7 @@ type site struct {
 // works on snapshots or data disks.
 type bareHost struct{ daemon.Host }
 
-func (bareHost) BackupConfig() cluster.BackupConfig { return cluster.BackupConfig{} }
+func (bareHost) BackupConfig() backup.Config { return backup.Config{} }
 
 func (bareHost) ControllerLeases(context.Context, string, source.Generation) (controllers.API, error) {
 	return nil, errors.ErrUnsupported
@@ -211,7 +213,7 @@ func (s *site) Removal(context.Context, web.RemovalRequest, string, source.Gener
 	j := s.newJob(nil)
 	var unfinished bool
 	if s.with(func() { unfinished = s.unfinished() }); unfinished {
-		return nil, cluster.Refused(cluster.CodeUnfinished)
+		return nil, live.Refused(cluster.CodeUnfinished)
 	}
 	if !slices.ContainsFunc(s.inRack().nodes, func(n inventory.Node) bool { return n.Name == "w-1" }) { // as cluster.NewRemoval
 		return nil, errors.New("the inventory has no node w-1")

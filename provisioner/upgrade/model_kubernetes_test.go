@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -24,7 +25,7 @@ func (k kube) Version(ctx context.Context) (version string, err error) {
 	return version, err
 }
 
-func (k kube) Nodes(ctx context.Context) (nodes []upgrade.KubernetesNode, err error) {
+func (k kube) Nodes(ctx context.Context) (nodes []guard.KubernetesNode, err error) {
 	err = k.do(ctx, "Nodes", "", func() error {
 		for _, name := range slices.Sorted(maps.Keys(k.boxes)) {
 			if k.boxes[name].unregistered {

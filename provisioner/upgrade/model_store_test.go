@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -48,7 +49,7 @@ func (*world) CanBootOver(string) bool { return true }
 func (w *world) Lock(ctx context.Context, _, holder string) (func(context.Context) error, error) {
 	err := w.do(ctx, "Lock", "", func() error {
 		if w.locked != "" {
-			return fmt.Errorf("%w: %s has it", upgrade.ErrLocked, w.locked)
+			return fmt.Errorf("%w: %s has it", guard.ErrLocked, w.locked)
 		}
 		w.locked = holder
 		return nil

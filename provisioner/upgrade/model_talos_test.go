@@ -197,7 +197,7 @@ func (w *world) Upgrade(ctx context.Context, host string, request talos.UpgradeR
 		if v, parseErr := release.ParseVersion(b.version); parseErr != nil || v.Compare(release.Version{Major: 1, Minor: 13}) < 0 {
 			lifecycle = false
 		}
-		if api == upgrade.Lifecycle && !lifecycle {
+		if api == talos.Lifecycle && !lifecycle {
 			return talos.ErrNotSupported
 		}
 		if b.fault == busy {
@@ -247,7 +247,7 @@ func (w *world) Upgrade(ctx context.Context, host string, request talos.UpgradeR
 			w.blame("a second installer deletes the version that %s runs", b.Name)
 		}
 		b.staged, b.stagedS = parsed.Tag, parsed.Schematic
-		if api == upgrade.Legacy {
+		if api == talos.Legacy {
 			w.takenDown(b)
 			b.orders++
 			if b.fault != neverReboots {
@@ -255,10 +255,10 @@ func (w *world) Upgrade(ctx context.Context, host string, request talos.UpgradeR
 			}
 		}
 		lost := b.fault == losesAnswers || b.fault == losesInstaller
-		if b.fault == losesInstaller && api == upgrade.Lifecycle { // Talos' internal/app/lifecycle/container.go
+		if b.fault == losesInstaller && api == talos.Lifecycle { // Talos' internal/app/lifecycle/container.go
 			b.busyUntil = time.Now().Add(2 * time.Minute)
 		}
-		if b.fault != diesForGood && (api == upgrade.Legacy || b.fault != neverReboots && b.fault != refusesReboot) {
+		if b.fault != diesForGood && (api == talos.Legacy || b.fault != neverReboots && b.fault != refusesReboot) {
 			b.fault = noFault
 		}
 		if lost {

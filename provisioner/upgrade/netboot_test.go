@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -66,7 +67,7 @@ func TestNodesAreUpgradedByABootFromTheNetwork(t *testing.T) {
 			if b.netBoots != 1 || b.installs != 1 || b.orders != 1 || b.disk != "" {
 				t.Errorf("%s: %d boots from the network, %d installations, %d reboots, disk %q; want one each, and its disk at last", name, b.netBoots, b.installs, b.orders, b.disk)
 			}
-			if r := w.records[name]; r.API != upgrade.Lifecycle || !r.NetBooted {
+			if r := w.records[name]; r.API != talos.Lifecycle || !r.NetBooted {
 				t.Errorf("%s: %+v; want the way of the version that was booted", name, r)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // node is a node that a run works on. One goroutine drives it.
@@ -114,7 +115,7 @@ func (n *node) retry(ctx context.Context) error {
 	switch {
 	case r.Disruption == DisruptionNone, r.Disruption == DisruptionTrial:
 		state, at = Gated, step(r.Component)
-	case r.Verdict == VerdictNeverRebooted && r.API == Legacy, r.Verdict == VerdictUnanswered && r.FailedStep == string(stepInstalling):
+	case r.Verdict == VerdictNeverRebooted && r.API == talos.Legacy, r.Verdict == VerdictUnanswered && r.FailedStep == string(stepInstalling):
 		// Only the node shows whether the order has written the disk. It may have, so a revert must not give the node back.
 		state, at = Drained, stepInstalling
 	case (r.Verdict == VerdictWrongVersion || r.Verdict == VerdictWrongSchematic) && n.r.o.Software.kind().Version != kinds.TalosVersion:
@@ -125,7 +126,7 @@ func (n *node) retry(ctx context.Context) error {
 	}
 	return n.enter(ctx, transition{State: state, Step: at, Message: "resuming the " + n.r.o.Software.kind().Noun, Change: func(r *Record) {
 		r.Repeated = r.Repeated || r.FailedIn == Rebooting || r.FailedIn == Verifying && r.Disruption == DisruptionReboot
-		r.Staged = r.Staged || r.API == Legacy && state == Drained && (r.FailedIn == Rebooting || r.FailedIn == Verifying)
+		r.Staged = r.Staged || r.API == talos.Legacy && state == Drained && (r.FailedIn == Rebooting || r.FailedIn == Verifying)
 		r.FailedIn, r.FailedStep, r.Rescued = "", "", false
 		// The node may no longer run the version that it booted from the network, so it boots from there again.
 		r.NetBooted = r.NetBooted && state != Drained

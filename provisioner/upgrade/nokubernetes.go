@@ -7,6 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/cluster/podprobe"
 	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/internal/safety/guard"
 )
 
 // NoKubernetes returns a Kubernetes for an API that is not used or cannot be reached. Its calls fail with the reason. Its
@@ -15,10 +16,10 @@ func NoKubernetes(reason error) Kubernetes { return noKubernetes{reason} }
 
 type noKubernetes struct{ err error }
 
-func (k noKubernetes) Version(context.Context) (string, error)            { return "", k.err }
-func (k noKubernetes) Nodes(context.Context) ([]KubernetesNode, error)    { return nil, k.err }
-func (k noKubernetes) Attached(context.Context, string) ([]string, error) { return nil, k.err }
-func (k noKubernetes) Uncordon(context.Context, string) error             { return k.err }
+func (k noKubernetes) Version(context.Context) (string, error)               { return "", k.err }
+func (k noKubernetes) Nodes(context.Context) ([]guard.KubernetesNode, error) { return nil, k.err }
+func (k noKubernetes) Attached(context.Context, string) ([]string, error)    { return nil, k.err }
+func (k noKubernetes) Uncordon(context.Context, string) error                { return k.err }
 
 func (k noKubernetes) CheckDrains(context.Context) (all, unevictable map[string][]string, err error) {
 	return nil, nil, k.err

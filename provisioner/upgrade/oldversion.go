@@ -20,7 +20,7 @@ func (n *node) followLegacyUpgrade(ctx context.Context) (note func() error, stop
 	following, cancel := context.WithCancel(ctx)
 	failed := make(chan []string, 1)
 	var work sync.WaitGroup
-	if host := n.record.Host; n.record.API == Legacy {
+	if host := n.record.Host; n.record.API == talos.Legacy {
 		work.Go(func() {
 			if lines, err := n.r.o.Talos.AwaitUpgradeFailure(following, host); err == nil {
 				failed <- lines
@@ -54,7 +54,7 @@ func (n *node) explainOldImage(ctx context.Context, result Verdict, seen talos.R
 	r := n.record
 	f := &failure{verdict: result, err: errors.New(describe(r, result, seen))}
 	switch entry := verdict.UnbootedEntry(seen); {
-	case r.API == Legacy && len(r.Lines) > 0:
+	case r.API == talos.Legacy && len(r.Lines) > 0:
 		f = n.failureWithLines(VerdictInstaller, fmt.Errorf("Talos has rebooted into %s, because its upgrade failed", seen.Version))
 		if f.hint == nil {
 			f.hint = stagedRetryHint
@@ -65,7 +65,7 @@ func (n *node) explainOldImage(ctx context.Context, result Verdict, seen talos.R
 	case suspect != "":
 		f.err = fmt.Errorf("%w; it has not come back by itself, so its next boot may start %s again", f.err, r.Target)
 		f.hint = advice.Format("%s; then revert the version, or try it again with %s", verdict.RollbackHint, resumeHint)
-	case r.API == Legacy && result == VerdictRolledBack:
+	case r.API == talos.Legacy && result == VerdictRolledBack:
 		f.hint = advice.Format("either the upgrade failed before the reboot, or the new version failed to boot: the machine's console shows which; %s", stagedRetryHint)
 	}
 	return f

@@ -15,6 +15,7 @@ import (
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Options configure a run.
@@ -39,7 +40,7 @@ type Options struct {
 	// Registry is where nodes pull installers from. The default is DefaultRegistry.
 	Registry string
 	// API forces one way to upgrade. Empty lets the plan choose for each node.
-	API API
+	API talos.UpgradeAPI
 	// APIHost is the address of the node at which we reach the Kubernetes API. It is empty if that is no node.
 	APIHost string
 	// KubernetesVersion is used if the Kubernetes API cannot be asked.

@@ -10,6 +10,7 @@ import (
 	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // Action is what a run will do with a node.
@@ -50,9 +51,9 @@ type PlanNode struct {
 	SchematicChange *schematic.Diff `json:"schematicChange,omitempty"`
 	SecureBoot      bool            `json:"secureBoot"`
 	// Image is the installer of the first stop.
-	Image     string `json:"image"`
-	API       API    `json:"api"`
-	APIReason string `json:"apiReason"`
+	Image     string           `json:"image"`
+	API       talos.UpgradeAPI `json:"api"`
+	APIReason string           `json:"apiReason"`
 	// Position is its place in the order, and Batch the number of its batch. Both begin at 1. 0 means none.
 	Position int `json:"position"`
 	Batch    int `json:"batch"`

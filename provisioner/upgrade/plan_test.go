@@ -11,7 +11,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/internal/cluster/verdict"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -21,7 +23,7 @@ import (
 
 // goodSurvey is a cluster that nothing speaks against. cp-2 leads.
 func goodSurvey(controlPlanes, workers int, running string) upgrade.Survey {
-	s := upgrade.Survey{Kubernetes: "v1.34.1", Etcd: upgrade.Etcd{Status: map[string]upgrade.EtcdStatus{}}}
+	s := upgrade.Survey{Kubernetes: "v1.34.1", Etcd: verdict.Etcd{Status: map[string]verdict.EtcdStatus{}}}
 	for i := range controlPlanes + workers {
 		name, role := fmt.Sprintf("cp-%d", i+1), upgrade.ControlPlane
 		if i >= controlPlanes {
@@ -33,16 +35,16 @@ func goodSurvey(controlPlanes, workers int, running string) upgrade.Survey {
 			Schematic: schematicA, BootID: "boot-" + name, Facts: identity.Facts{UUID: "uuid-" + name}, SystemDisk: "/dev/sda",
 		}
 		m.Details.SecureBootKnown = true
-		m.Kubernetes = &upgrade.KubernetesNode{Name: name, Addresses: []string{m.Host}, Kubelet: "v1.34.1", Ready: true}
+		m.Kubernetes = &guard.KubernetesNode{Name: name, Addresses: []string{m.Host}, Kubelet: "v1.34.1", Ready: true}
 		s.Machines = append(s.Machines, m)
 		if role == upgrade.ControlPlane {
 			id := uint64(i + 1)
 			s.Etcd.Members = append(s.Etcd.Members, talos.Member{ID: id, Hostname: name})
-			s.Etcd.Status[name] = upgrade.EtcdStatus{MemberStatus: talos.MemberStatus{MemberID: id, Leader: 2, RaftIndex: 7000 + id}}
+			s.Etcd.Status[name] = verdict.EtcdStatus{MemberStatus: talos.MemberStatus{MemberID: id, Leader: 2, RaftIndex: 7000 + id}}
 		}
 	}
 	if controlPlanes == 1 {
-		s.Etcd.Status["cp-1"] = upgrade.EtcdStatus{MemberStatus: talos.MemberStatus{MemberID: 1, Leader: 1}}
+		s.Etcd.Status["cp-1"] = verdict.EtcdStatus{MemberStatus: talos.MemberStatus{MemberID: 1, Leader: 1}}
 	}
 	return s
 }
@@ -61,7 +63,7 @@ func TestI14ANodeThatBootsIsNotKnownToRunAnotherSchematic(t *testing.T) {
 }
 
 // thirdMember changes what cp-3 tells of etcd.
-func thirdMember(s upgrade.Survey, change func(*upgrade.EtcdStatus)) {
+func thirdMember(s upgrade.Survey, change func(*verdict.EtcdStatus)) {
 	v := s.Etcd.Status["cp-3"]
 	change(&v)
 	s.Etcd.Status["cp-3"] = v
@@ -98,7 +100,7 @@ var refusals = []struct {
 	}},
 	{upgrade.CodeEtcdSize, upgrade.ScopeNote, "cp-3", func(_ *upgrade.Options, s *upgrade.Survey) {
 		s.Machines[2].Running.EtcdQuota = 1000
-		thirdMember(*s, func(v *upgrade.EtcdStatus) { v.DBSize = 810 })
+		thirdMember(*s, func(v *verdict.EtcdStatus) { v.DBSize = 810 })
 	}},
 	{upgrade.CodeExpires, upgrade.ScopeNote, "", func(_ *upgrade.Options, s *upgrade.Survey) {
 		s.Machines[0].Running.Certificates = []talos.Certificate{{Name: "etcd CA", NotAfter: time.Now().AddDate(0, 0, 7)}}
@@ -159,7 +161,7 @@ var refusals = []struct {
 		s.Machines[3].Details.ExtraKernelArgs = []string{"net.ifnames=0"}
 	}},
 	{upgrade.CodeKernelArgsDrop, upgrade.ScopeNode, "w-1", func(o *upgrade.Options, s *upgrade.Survey) { // siderolabs/talos#13967
-		o.API, s.Machines[3].Details.ExtraKernelArgs = upgrade.Lifecycle, []string{"net.ifnames=0"}
+		o.API, s.Machines[3].Details.ExtraKernelArgs = talos.Lifecycle, []string{"net.ifnames=0"}
 	}},
 	{upgrade.CodeConfigRefused, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { // devantler-tech/platform#2099
 		s.Machines[3].Details.ExtraKernelArgs, s.Machines[3].Details.GrubUseUKICmdline = []string{"net.ifnames=0"}, true
@@ -169,7 +171,7 @@ var refusals = []struct {
 	}},
 	{upgrade.CodeEtcdDowngrade, upgrade.ScopeRun, "cp-1", func(o *upgrade.Options, s *upgrade.Survey) {
 		o.Downgrade, s.Machines[0].Running.Version = true, "v1.14.1"
-		thirdMember(*s, func(v *upgrade.EtcdStatus) { v.StorageVersion = "3.7.0" })
+		thirdMember(*s, func(v *verdict.EtcdStatus) { v.StorageVersion = "3.7.0" })
 	}},
 	{upgrade.CodeNetBoot, upgrade.ScopeNode, "w-1", func(o *upgrade.Options, _ *upgrade.Survey) {
 		o.NetBoot = noNetBoot{"w-1", errors.New("it has no BMC")}
@@ -179,42 +181,42 @@ var refusals = []struct {
 	}},
 	{upgrade.CodeEtcdUnreachable, upgrade.ScopeRun, "", func(_ *upgrade.Options, s *upgrade.Survey) { s.Etcd.Err = errors.New("no quorum") }},
 	{upgrade.CodeEtcdUnreachable, upgrade.ScopeRun, "cp-3", func(_ *upgrade.Options, s *upgrade.Survey) {
-		thirdMember(*s, func(v *upgrade.EtcdStatus) { v.Err = errors.New("refused") })
+		thirdMember(*s, func(v *verdict.EtcdStatus) { v.Err = errors.New("refused") })
 	}},
 	{upgrade.CodeEtcdMembers, upgrade.ScopeRun, "", func(_ *upgrade.Options, s *upgrade.Survey) { // siderolabs/talos#8759
 		s.Etcd.Members = append(s.Etcd.Members, talos.Member{ID: 9, Hostname: "left-over"})
 	}},
 	{upgrade.CodeEtcdMembers, upgrade.ScopeRun, "", func(_ *upgrade.Options, s *upgrade.Survey) { s.Etcd.Members = s.Etcd.Members[:2] }}, // siderolabs/talos#5794
 	{upgrade.CodeEtcdMembers, upgrade.ScopeRun, "cp-3", func(_ *upgrade.Options, s *upgrade.Survey) {
-		thirdMember(*s, func(v *upgrade.EtcdStatus) { v.MemberID = 77 })
+		thirdMember(*s, func(v *verdict.EtcdStatus) { v.MemberID = 77 })
 	}},
 	{upgrade.CodeEtcdTwo, upgrade.ScopeRun, "", func(_ *upgrade.Options, s *upgrade.Survey) { *s = goodSurvey(2, 1, "v1.13.4") }},
 	{upgrade.CodeEtcdLearner, upgrade.ScopeRun, "cp-3", func(_ *upgrade.Options, s *upgrade.Survey) { s.Etcd.Members[2].Learner = true }}, // siderolabs/talos#9153
 	{upgrade.CodeEtcdLearner, upgrade.ScopeRun, "cp-3", func(_ *upgrade.Options, s *upgrade.Survey) {
-		thirdMember(*s, func(v *upgrade.EtcdStatus) { v.Learner = true })
+		thirdMember(*s, func(v *verdict.EtcdStatus) { v.Learner = true })
 	}},
 	{upgrade.CodeEtcdAlarm, upgrade.ScopeRun, "cp-3", func(_ *upgrade.Options, s *upgrade.Survey) {
 		s.Etcd.Alarms = []talos.Alarm{{MemberID: 3, Type: "NOSPACE"}}
 	}},
 	{upgrade.CodeEtcdErrors, upgrade.ScopeRun, "cp-3", func(_ *upgrade.Options, s *upgrade.Survey) {
-		thirdMember(*s, func(v *upgrade.EtcdStatus) { v.Errors = []string{"memory"} })
+		thirdMember(*s, func(v *verdict.EtcdStatus) { v.Errors = []string{"memory"} })
 	}},
 	{upgrade.CodeEtcdNoLeader, upgrade.ScopeRun, "cp-3", func(_ *upgrade.Options, s *upgrade.Survey) {
-		thirdMember(*s, func(v *upgrade.EtcdStatus) { v.Leader = 0 })
+		thirdMember(*s, func(v *verdict.EtcdStatus) { v.Leader = 0 })
 	}},
 	{upgrade.CodeEtcdLeaders, upgrade.ScopeRun, "", func(_ *upgrade.Options, s *upgrade.Survey) {
-		thirdMember(*s, func(v *upgrade.EtcdStatus) { v.Leader = 3 })
+		thirdMember(*s, func(v *verdict.EtcdStatus) { v.Leader = 3 })
 	}},
 	{upgrade.CodeEtcdLag, upgrade.ScopeRun, "cp-3", func(_ *upgrade.Options, s *upgrade.Survey) {
-		thirdMember(*s, func(v *upgrade.EtcdStatus) { v.RaftIndex = 5000 })
+		thirdMember(*s, func(v *verdict.EtcdStatus) { v.RaftIndex = 5000 })
 	}},
 	{upgrade.CodeNotRegistered, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Kubernetes = nil }},
 	{upgrade.CodeNotReady, upgrade.ScopeRun, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Kubernetes.Ready = false }},
 	{upgrade.CodeNodeDoubled, upgrade.ScopeNote, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { // siderolabs/talos#10760
-		s.Strangers = []upgrade.KubernetesNode{{Name: "old-name", Addresses: []string{s.Machines[3].Host}}}
+		s.Strangers = []guard.KubernetesNode{{Name: "old-name", Addresses: []string{s.Machines[3].Host}}}
 	}},
 	{upgrade.CodeNodeForeign, upgrade.ScopeNote, "", func(_ *upgrade.Options, s *upgrade.Survey) {
-		s.Strangers = []upgrade.KubernetesNode{{Name: "cloud-1"}}
+		s.Strangers = []guard.KubernetesNode{{Name: "cloud-1"}}
 	}},
 	{upgrade.CodeCordoned, upgrade.ScopeNote, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Kubernetes.Unschedulable = true }},
 	{upgrade.CodeBudget, upgrade.ScopeNode, "w-1", func(_ *upgrade.Options, s *upgrade.Survey) { s.Machines[3].Unevictable = []string{"default/bare"} }},

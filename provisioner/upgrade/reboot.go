@@ -88,7 +88,7 @@ func awaitReboot(ctx context.Context, n *node) (transition, error) {
 // awaitBoot waits until the node has rebooted.
 func (n *node) awaitBoot(ctx context.Context) (transition, error) {
 	timeout := n.r.o.Timeouts.Reboot
-	if n.record.API == Legacy {
+	if n.record.API == talos.Legacy {
 		timeout += n.r.o.Timeouts.Install // the node installs before it reboots
 	}
 	wait := beginRebootWait(timeout)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -52,7 +53,7 @@ func TestI15ARemovalComparesItsDigestAgainUnderTheLocks(t *testing.T) {
 			}
 			return removal.Run(ctx)
 		})
-		if _, refused := errors.AsType[cluster.Refused](err); !refused || w.boxes["w-1"] == nil || w.cordons() > 0 {
+		if _, refused := errors.AsType[live.Refused](err); !refused || w.boxes["w-1"] == nil || w.cordons() > 0 {
 			t.Errorf("the removal ended with %v, and w-1 is wiped: %t", err, w.boxes["w-1"] == nil)
 		}
 	})

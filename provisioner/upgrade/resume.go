@@ -5,6 +5,7 @@ import (
 
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // adoptOptions applies the options of this process to the tasks that an earlier one has planned and begun. It returns an
@@ -50,8 +51,8 @@ func (n *node) adoptInstallOptions(m Machine) (found []Finding) {
 		return found
 	}
 	found = append(found, blocking(checkAPI(p, m, &planned), ScopeNode)...)
-	if n.record.API = planned.API; planned.API == Lifecycle && (!m.Running.Reached || m.DetailsErr != nil) {
-		found = append(found, Find(CodeDetailsUnknown, m.Name, "it does not report its kernel arguments, which --api %s might drop", Lifecycle))
+	if n.record.API = planned.API; planned.API == talos.Lifecycle && (!m.Running.Reached || m.DetailsErr != nil) {
+		found = append(found, Find(CodeDetailsUnknown, m.Name, "it does not report its kernel arguments, which --api %s might drop", talos.Lifecycle))
 	}
 	return found
 }

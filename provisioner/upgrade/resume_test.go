@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/components"
 )
@@ -49,7 +50,7 @@ func TestAnOptionOfContinueReachesTheFailedNodeOrIsRefused(t *testing.T) {
 		change  func(*upgrade.Options)
 		refusal upgrade.Code
 	}{
-		"--api":      {change: func(o *upgrade.Options) { o.API = upgrade.Legacy }},
+		"--api":      {change: func(o *upgrade.Options) { o.API = talos.Legacy }},
 		"--no-drain": {func(o *upgrade.Options) { o.NoDrain, o.Kubernetes = true, nil }, upgrade.CodeNeedsUncordon},
 		"--method":   {func(o *upgrade.Options) { o.NetBoot = noNetBoot{"w-1", errors.New("no BMC")} }, upgrade.CodeNetBoot},
 	} {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	kinds "github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 )
 
@@ -37,7 +38,7 @@ func (r *Runner) Carry(ctx context.Context, way Way) (result Result, err error) 
 	for i, locker := range append([]Locker{r.o.Store}, r.o.Locks...) {
 		switch err := r.lock(ctx, locker); {
 		case err == nil:
-		case i > 0 && r.repairsAPI && !errors.Is(err, ErrLocked): // no other controller can take a Lease now either
+		case i > 0 && r.repairsAPI && !errors.Is(err, guard.ErrLocked): // no other controller can take a Lease now either
 			r.unlocked = append(r.unlocked, locker)
 		default:
 			return Result{Cluster: r.o.Cluster, Target: r.o.Target}, err

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -180,7 +181,7 @@ func TestNodesOfOthersDoNotFailTheHealthCheck(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1, "v1.13.4")
-		w.strangers = []upgrade.KubernetesNode{{Name: "edge-9", Addresses: []string{"10.0.9.9"}, Ready: false}}
+		w.strangers = []guard.KubernetesNode{{Name: "edge-9", Addresses: []string{"10.0.9.9"}, Ready: false}}
 		w.upgradesUnderChecks(t, func(string, string) {})
 	})
 }
@@ -233,7 +234,7 @@ func TestWaitsUntilVolumesAreDetached(t *testing.T) {
 	}{
 		{"soon", 2 * time.Minute, nil, upgrade.VerdictUpgraded, waits},
 		{"never", time.Hour, nil, upgrade.VerdictUpgraded, "drained; these volumes stay attached"},
-		{"nobody may look", 0, upgrade.ErrVolumesHidden, upgrade.VerdictUpgraded, "drained; it is unknown"},
+		{"nobody may look", 0, guard.ErrVolumesHidden, upgrade.VerdictUpgraded, "drained; it is unknown"},
 		{"the API is away", 0, errors.New("refused"), upgrade.VerdictDrain, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

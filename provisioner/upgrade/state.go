@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/talos"
 )
 
 // State is how far a node has come on the way to the next stop.
@@ -122,9 +123,9 @@ type Record struct {
 	From   release.Version `json:"from"`
 	Target release.Version `json:"target"`
 	// Schematic is the one that must run after the upgrade.
-	Schematic string `json:"schematic"`
-	Image     string `json:"image"`
-	API       API    `json:"api"`
+	Schematic string           `json:"schematic"`
+	Image     string           `json:"image"`
+	API       talos.UpgradeAPI `json:"api"`
 	// BootID is that of the boot before. The node has rebooted if it reports another one.
 	BootID string `json:"bootID,omitempty"`
 	// UUID reveals if another machine answers at the address of the node.

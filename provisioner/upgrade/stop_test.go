@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -33,14 +34,14 @@ func TestOneRunAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3, 2, "v1.13.4")
 		w.locked = "laptop-of-eve"
-		if _, err := w.upgrade(w.options("v1.13.9")); !errors.Is(err, upgrade.ErrLocked) || !strings.Contains(err.Error(), "laptop-of-eve") {
+		if _, err := w.upgrade(w.options("v1.13.9")); !errors.Is(err, guard.ErrLocked) || !strings.Contains(err.Error(), "laptop-of-eve") {
 			t.Fatal(err)
 		}
 		w.locked = ""
 		o, other := w.options("v1.13.9"), newWorld(t, 0, 0, "")
 		other.locked = "another store"
 		o.Locks = []upgrade.Locker{other}
-		if _, err := w.upgrade(o); !errors.Is(err, upgrade.ErrLocked) {
+		if _, err := w.upgrade(o); !errors.Is(err, guard.ErrLocked) {
 			t.Fatal(err)
 		}
 		if w.locked != "" || len(w.events) > 0 {

@@ -8,6 +8,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 
@@ -76,14 +78,14 @@ func (r *Runner) rememberRoles(machines []Machine) {
 }
 
 // surveyEtcd asks the control planes of a survey about etcd.
-func (r *Runner) surveyEtcd(ctx context.Context, s Survey) Etcd {
-	var controlPlanes []EtcdNode
+func (r *Runner) surveyEtcd(ctx context.Context, s Survey) verdict.Etcd {
+	var controlPlanes []verdict.EtcdNode
 	for _, m := range s.Machines {
 		if m.Running.Role == ControlPlane {
-			controlPlanes = append(controlPlanes, EtcdNode{Name: m.Name, Host: m.Host, API: r.o.Talos})
+			controlPlanes = append(controlPlanes, verdict.EtcdNode{Name: m.Name, Host: m.Host, API: r.o.Talos})
 		}
 	}
-	return SurveyEtcd(ctx, controlPlanes, r.o.Parallel, r.o.Timeouts.Call)
+	return verdict.SurveyEtcd(ctx, controlPlanes, r.o.Parallel, r.o.Timeouts.Call)
 }
 
 // surveyKubernetes reads the version and the Node objects. matchNodeObjects assigns the latter to the machines.
@@ -110,14 +112,14 @@ func (r *Runner) matchNodeObjects(ctx context.Context, s *Survey) {
 	defer cancel()
 	var budgets, unevictable map[string][]string
 	budgets, unevictable, s.KubernetesErr = r.drains.read(ctx, r.o.Kubernetes)
-	matches := []func(Machine, KubernetesNode) bool{
-		func(m Machine, k KubernetesNode) bool { return m.Running.Kubernetes.Name == k.Name },
-		func(m Machine, k KubernetesNode) bool { return slices.Contains(k.Addresses, m.Host) },
+	matches := []func(Machine, guard.KubernetesNode) bool{
+		func(m Machine, k guard.KubernetesNode) bool { return m.Running.Kubernetes.Name == k.Name },
+		func(m Machine, k guard.KubernetesNode) bool { return slices.Contains(k.Addresses, m.Host) },
 	}
 	for _, match := range matches {
 		for i := range s.Machines {
 			m := &s.Machines[i]
-			at := slices.IndexFunc(s.Strangers, func(k KubernetesNode) bool { return m.Kubernetes == nil && match(*m, k) })
+			at := slices.IndexFunc(s.Strangers, func(k guard.KubernetesNode) bool { return m.Kubernetes == nil && match(*m, k) })
 			if at < 0 {
 				continue
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/cluster/podprobe"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -30,7 +31,7 @@ type startingAPI struct {
 	serves time.Time
 }
 
-func (k *startingAPI) Nodes(ctx context.Context) ([]upgrade.KubernetesNode, error) {
+func (k *startingAPI) Nodes(ctx context.Context) ([]guard.KubernetesNode, error) {
 	if time.Now().Before(k.serves) {
 		return nil, errors.New("net/http: TLS handshake timeout")
 	}

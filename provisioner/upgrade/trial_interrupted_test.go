@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
@@ -122,7 +123,7 @@ func TestI21AnInterruptedResetOfAnMTUIsRepeated(t *testing.T) {
 // withoutQuorum is a Kubernetes API that responds once a control plane has the new config.
 type withoutQuorum struct{ observedKube }
 
-func (k withoutQuorum) Nodes(ctx context.Context) ([]upgrade.KubernetesNode, error) {
+func (k withoutQuorum) Nodes(ctx context.Context) ([]guard.KubernetesNode, error) {
 	isRepaired := false
 
 	k.x.with(func() {

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
@@ -367,7 +368,7 @@ type lateLeases struct {
 	until *time.Time
 }
 
-func (k lateLeases) Nodes(ctx context.Context) ([]upgrade.KubernetesNode, error) {
+func (k lateLeases) Nodes(ctx context.Context) ([]guard.KubernetesNode, error) {
 	nodes, err := k.Kubernetes.Nodes(ctx)
 	for i := range nodes {
 		nodes[i].Ready = nodes[i].Ready && time.Now().After(*k.until)

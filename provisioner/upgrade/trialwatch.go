@@ -292,7 +292,7 @@ func (n *node) memberProblem(ctx context.Context, host string, now talos.Effects
 	if n.record.Role != ControlPlane {
 		return ""
 	}
-	etcd := SurveyEtcd(ctx, []EtcdNode{{Name: n.record.Node, Host: host, API: n.r.o.Talos}}, 1, n.r.o.Timeouts.Call)
+	etcd := verdict.SurveyEtcd(ctx, []verdict.EtcdNode{{Name: n.record.Node, Host: host, API: n.r.o.Talos}}, 1, n.r.o.Timeouts.Call)
 	status := etcd.Status[n.record.Node]
 	i := slices.IndexFunc(etcd.Members, func(m talos.Member) bool { return m.ID == status.MemberID })
 	switch err := cmp.Or(status.Err, etcd.Err); {
@@ -343,14 +343,14 @@ func unapplied(what string, before, wanted, object map[string]string) (names []s
 	return names
 }
 
-func (r *Runner) nodeObject(ctx context.Context, name string) (KubernetesNode, error) {
+func (r *Runner) nodeObject(ctx context.Context, name string) (guard.KubernetesNode, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.o.Timeouts.Call)
 	defer cancel()
 	objects, err := r.o.Kubernetes.Nodes(ctx)
-	if i := slices.IndexFunc(objects, func(k KubernetesNode) bool { return k.Name == name }); i >= 0 {
+	if i := slices.IndexFunc(objects, func(k guard.KubernetesNode) bool { return k.Name == name }); i >= 0 {
 		return objects[i], nil
 	}
-	return KubernetesNode{}, cmp.Or(err, fmt.Errorf("there is no Node object %s", name))
+	return guard.KubernetesNode{}, cmp.Or(err, fmt.Errorf("there is no Node object %s", name))
 }
 
 // brokenChecks runs the user's checks, and describes those that passed before the trial and fail now. final is true when

@@ -174,7 +174,9 @@ func (r Record) runsOldVersion(seen talos.Running) bool {
 }
 
 // hasFailedToInstall reports whether the node has told of the failure of its own upgrade.
-func (r Record) hasFailedToInstall() bool { return r.API == Legacy && !r.Staged && len(r.Lines) > 0 }
+func (r Record) hasFailedToInstall() bool {
+	return r.API == talos.Legacy && !r.Staged && len(r.Lines) > 0
+}
 
 // sameUUID ignores the byte order, because a new version of Talos or of the firmware may report the other one.
 func sameUUID(a, b string) bool {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -153,7 +154,7 @@ func TestFallsBackOnTheLegacyAPI(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.upgradedTo("v1.13.9")
-		if got := w.records["w-1"].API; got != upgrade.Legacy {
+		if got := w.records["w-1"].API; got != talos.Legacy {
 			t.Error(got)
 		}
 	})

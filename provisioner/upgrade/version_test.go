@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
@@ -150,16 +151,16 @@ func TestChoosesTheAPI(t *testing.T) {
 	for _, c := range []struct {
 		running string
 		args    bool
-		want    upgrade.API
+		want    talos.UpgradeAPI
 	}{
-		{"v1.9.5", false, upgrade.Legacy},
-		{"v1.12.12", false, upgrade.Legacy},
-		{"v1.13.0-alpha.2", false, upgrade.Legacy},
-		{"v1.13.0-alpha.3", false, upgrade.Lifecycle},
-		{"v1.13.0", false, upgrade.Lifecycle},
-		{"v1.14.1", false, upgrade.Lifecycle},
-		{"v1.13.9", true, upgrade.Legacy}, // siderolabs/talos#13967
-		{"v2.0.0", false, upgrade.Legacy},
+		{"v1.9.5", false, talos.Legacy},
+		{"v1.12.12", false, talos.Legacy},
+		{"v1.13.0-alpha.2", false, talos.Legacy},
+		{"v1.13.0-alpha.3", false, talos.Lifecycle},
+		{"v1.13.0", false, talos.Lifecycle},
+		{"v1.14.1", false, talos.Lifecycle},
+		{"v1.13.9", true, talos.Legacy}, // siderolabs/talos#13967
+		{"v2.0.0", false, talos.Legacy},
 	} {
 		if got, why := upgrade.ChooseAPI(version(t, c.running), c.args); got != c.want || why == "" {
 			t.Errorf("%s, arguments: %t: %s %q", c.running, c.args, got, why)

@@ -9,9 +9,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -116,7 +116,7 @@ func TestI14AWipeIdentifiesItsDisksAgainAfterThePlan(t *testing.T) {
 				}
 				r.shelf.named = []string{"OLD"}
 				c.change(r.shelf)
-				if err := r.live(wipe.Run); errors.As(err, new(cluster.Refused)) != (len(c.want) == 0) || errors.Is(err, upgrade.ErrFailed) {
+				if err := r.live(wipe.Run); errors.As(err, new(live.Refused)) != (len(c.want) == 0) || errors.Is(err, upgrade.ErrFailed) {
 					t.Errorf("the wipe ended with %v", err)
 				}
 			})
@@ -163,7 +163,7 @@ func TestARemovalWipesEachDataDiskWhereTalosCan(t *testing.T) {
 				r.shelf.named, r.toMaintenance, r.wipeDataDisks = []string{"OLD", "LVM", "OSD", "KEEP"}, c.toMaintenance, c.method
 				err := r.live(func(ctx context.Context) error { return r.remove(ctx, o, "w-1") })
 				refused := len(c.want) == 0
-				if _, stays := r.boxes["w-1"]; errors.As(err, new(cluster.Refused)) != refused || (err == nil) == refused || stays != refused || r.cordons() > 0 {
+				if _, stays := r.boxes["w-1"]; errors.As(err, new(live.Refused)) != refused || (err == nil) == refused || stays != refused || r.cordons() > 0 {
 					t.Errorf("the removal ended with %v; the node stays: %t; %d cordons", err, stays, r.cordons())
 				}
 			})

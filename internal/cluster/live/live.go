@@ -21,7 +21,6 @@ import (
 	"github.com/talos-provision/provision/inventory/source"
 	"github.com/talos-provision/provision/provisioner/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
 // Options say which cluster is meant, and how it is reached.
@@ -100,7 +99,7 @@ func (c *Cluster) Claim(ctx context.Context, what string) (release func(context.
 	if former, err := c.Registry().StoredName(c.Name); err != nil {
 		return nil, err
 	} else if former != c.Name {
-		return nil, fmt.Errorf("%w: %s was renamed, and a job still works under a former name: see `provision status`", upgrade.ErrLocked, c.Name)
+		return nil, fmt.Errorf("%w: %s was renamed, and a job still works under a former name: see `provision status`", guard.ErrLocked, c.Name)
 	}
 	nodes := c.Nodes()
 	ids := make([]string, 0, len(nodes))
@@ -109,7 +108,7 @@ func (c *Cluster) Claim(ctx context.Context, what string) (release func(context.
 	}
 	claim, err := c.State.Claim(ctx, ids, what)
 	if errors.Is(err, store.ErrClaimed) {
-		return nil, fmt.Errorf("%w: %w", upgrade.ErrLocked, err)
+		return nil, fmt.Errorf("%w: %w", guard.ErrLocked, err)
 	}
 	if err != nil {
 		return nil, err

@@ -11,9 +11,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-// Refused says why an upgrade or a removal would be unsafe. Nothing was done.
-type Refused = live.Refused
-
 // Admit returns an error if a plan has reasons against the upgrade. An upgrade that continues may have a node that is
 // unavailable, so it checks the cluster itself.
 func Admit(plan upgrade.Plan, continues bool) error {
@@ -21,17 +18,17 @@ func Admit(plan upgrade.Plan, continues bool) error {
 	other := slices.IndexFunc(blocked, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeBusy || f.Code == upgrade.CodeUnfinished })
 	switch {
 	case other >= 0:
-		return Refused(blocked[other].Text + ": " + blocked[other].Hint)
+		return live.Refused(blocked[other].Text + ": " + blocked[other].Hint)
 	case plan.Continues != "" && !continues && !plan.Repairs():
-		return Refused("the " + rollout.Of(plan.Software).Noun + " " + plan.Continues + " of " + plan.Cluster + " is unfinished: continue it with `" + rollout.ResumeCommand(plan.Cluster) + "`")
+		return live.Refused("the " + rollout.Of(plan.Software).Noun + " " + plan.Continues + " of " + plan.Cluster + " is unfinished: continue it with `" + rollout.ResumeCommand(plan.Cluster) + "`")
 	case continues && plan.Continues == "":
 		return web.Invalid(errors.New("there is no unfinished "+rollout.Of(plan.Software).Noun+" of "+plan.Cluster+": start one without --continue"), "")
 	case continues && !slices.ContainsFunc(blocked, func(f upgrade.Finding) bool { return f.Code == CodeWrongMachine }):
 		return nil
 	case len(blocked) > 0:
-		return Refused("refused, and nothing was touched: " + Codes(blocked))
+		return live.Refused("refused, and nothing was touched: " + Codes(blocked))
 	case !plan.Has(upgrade.ActionUpgrade) && plan.Has(upgrade.ActionHold):
-		return Refused("every remaining node is held, and nothing was touched: see the plan")
+		return live.Refused("every remaining node is held, and nothing was touched: see the plan")
 	}
 	return nil
 }

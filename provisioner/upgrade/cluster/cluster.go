@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/backup"
 	"github.com/talos-provision/provision/internal/cluster/clients"
 	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
@@ -36,7 +37,7 @@ import (
 // Options configure an Upgrade or a Removal.
 type Options struct {
 	Config  Config
-	Backup  BackupConfig
+	Backup  backup.Config
 	Request web.UpgradeRequest
 	// SettingsFile is the file that Config and Backup were read from, for messages. It may be empty.
 	SettingsFile string

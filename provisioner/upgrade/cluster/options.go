@@ -11,6 +11,7 @@ import (
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/upgrade/components"
 	"github.com/talos-provision/provision/provisioner/web"
@@ -68,8 +69,8 @@ func (u *Upgrade) options(ctx context.Context) (upgrade.Options, error) {
 	if o.MaxUnavailable, err = lifecycle.ParseShare(cmp.Or(r.MaxUnavailable, c.MaxUnavailable)); err != nil {
 		return o, web.Invalid(fmt.Errorf("--max-unavailable: %w", err), "")
 	}
-	if o.API = upgrade.API(r.API); !slices.Contains([]upgrade.API{"", upgrade.Lifecycle, upgrade.Legacy}, o.API) {
-		return o, web.Invalid(fmt.Errorf("--api %s: must be %s or %s", r.API, upgrade.Lifecycle, upgrade.Legacy), "")
+	if o.API = talos.UpgradeAPI(r.API); !slices.Contains([]talos.UpgradeAPI{"", talos.Lifecycle, talos.Legacy}, o.API) {
+		return o, web.Invalid(fmt.Errorf("--api %s: must be %s or %s", r.API, talos.Lifecycle, talos.Legacy), "")
 	}
 	if u.kind().Configures && u.proposal != nil {
 		o.Configs = proposedConfigs{u}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/jobs/commandline"
 	"github.com/talos-provision/provision/internal/safety/approval"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/preflight"
 	"github.com/talos-provision/provision/internal/util/dialonce"
@@ -164,7 +165,7 @@ type situation struct {
 	// unfinished names an upgrade of the cluster that must end first.
 	unfinished string
 
-	object               *upgrade.KubernetesNode
+	object               *guard.KubernetesNode
 	budgets, unevictable []string
 	kubernetesErr        error
 
@@ -297,14 +298,14 @@ func (s situation) takesFurtherNodeOut(turns []upgrade.Record) bool {
 }
 
 // objectIn returns the Node object of the machine, or nil.
-func (s situation) objectIn(objects []upgrade.KubernetesNode) *upgrade.KubernetesNode {
+func (s situation) objectIn(objects []guard.KubernetesNode) *guard.KubernetesNode {
 	name := s.Node.Name
 	if s.alive() {
 		name = cmp.Or(s.Running.Kubernetes.Name, name)
 	}
-	i := slices.IndexFunc(objects, func(k upgrade.KubernetesNode) bool { return k.Name == name })
+	i := slices.IndexFunc(objects, func(k guard.KubernetesNode) bool { return k.Name == name })
 	if i < 0 {
-		i = slices.IndexFunc(objects, func(k upgrade.KubernetesNode) bool { return slices.Contains(k.Addresses, s.Address()) })
+		i = slices.IndexFunc(objects, func(k guard.KubernetesNode) bool { return slices.Contains(k.Addresses, s.Address()) })
 	}
 	if i < 0 {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/observation"
@@ -37,11 +38,11 @@ func (c *removalChange) Plan(ctx context.Context, _ upgrade.Survey) (upgrade.Pla
 		return empty, nil, err
 	}
 	if refused := plan.Refused(); len(refused) > 0 {
-		return empty, nil, Refused("refused, and nothing was touched: " + Codes(refused))
+		return empty, nil, live.Refused("refused, and nothing was touched: " + Codes(refused))
 	}
 	s := plan.observed
 	if r.Digest != "" && r.Digest != plan.Digest() {
-		return empty, nil, Refused("the plan has changed since it was confirmed, and nothing was wiped: review the plan again")
+		return empty, nil, live.Refused("the plan has changed since it was confirmed, and nothing was wiped: review the plan again")
 	}
 	if err := r.notePending(s.disks.all); err != nil {
 		return empty, nil, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
+	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/observation"
 	"github.com/talos-provision/provision/internal/safety/power"
@@ -84,7 +85,7 @@ func (r *Removal) hold(_ context.Context, s situation) error {
 	}
 	machine := known.Find(r.node, s.Facts)
 	if machine.Hold != nil && !machine.Hold.Removed { // somebody has held it since the plan
-		return Refused(machine.Hold.Text(r.node.Cluster, r.node.Name))
+		return live.Refused(machine.Hold.Text(r.node.Cluster, r.node.Name))
 	}
 	if s.BMCErr == nil { // with only the serial of its chassis, the hold would cover the other boards too
 		machine.Facts = s.Facts

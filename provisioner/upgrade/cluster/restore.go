@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/internal/jobs/recovery"
 	"github.com/talos-provision/provision/provisioner/web"
 )
@@ -39,9 +40,9 @@ func (r *Restore) Run(ctx context.Context, makeWay func(context.Context, web.Res
 	case err != nil:
 		return err
 	case len(plan.Refusals) > 0:
-		return Refused("refused, and nothing was touched: " + plan.Refusals[0].Text)
+		return live.Refused("refused, and nothing was touched: " + plan.Refusals[0].Text)
 	case plan.Digest != r.digest:
-		return Refused("the plan has changed since it was confirmed, and nothing was touched: run this again")
+		return live.Refused("the plan has changed since it was confirmed, and nothing was touched: run this again")
 	}
 	if err := makeWay(ctx, plan); err != nil {
 		return err

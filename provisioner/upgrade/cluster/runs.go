@@ -9,6 +9,7 @@ import (
 	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/internal/cluster/restore"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/store"
@@ -23,7 +24,7 @@ var _ upgrade.Store = runStore{}
 // Lock claims the cluster. No other process can open a state file, because the kernel locks it until this process ends.
 func (s runStore) Lock(ctx context.Context, cluster, _ string) (func(context.Context) error, error) {
 	if err := restore.Refuse(s.u.live.Registry(), cluster); err != nil {
-		return nil, fmt.Errorf("%w: %w", upgrade.ErrLocked, err)
+		return nil, fmt.Errorf("%w: %w", guard.ErrLocked, err)
 	}
 	if _, err := s.u.live.Registry().Update(cluster, func(*record.Cluster) {}); err != nil { // the rollout follows it through a rename
 		return nil, err

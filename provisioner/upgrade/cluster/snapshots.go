@@ -13,9 +13,6 @@ import (
 	"github.com/talos-provision/provision/provisioner/upgrade"
 )
 
-// BackupConfig has the section backup of provision.yaml.
-type BackupConfig = backup.Config
-
 func (c *Config) plainFolder() backup.Plain {
 	return backup.Plain{Folder: c.Snapshots, Keep: c.KeepSnapshots}
 }

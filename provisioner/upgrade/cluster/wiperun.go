@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/talos-provision/provision/internal/cluster/live"
 	"github.com/talos-provision/provision/internal/jobs/diskwipe"
 	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/internal/safety/observation"
@@ -51,7 +52,7 @@ func (w *Wipe) wipe(ctx context.Context) error {
 	consent.Data.Reboot = false
 	switch err := w.wipeInPlace(ctx, w.machine.Host, consent); {
 	case errors.As(err, new(preflight.Refusal)) && w.reboot == nil:
-		return Refused(fmt.Sprintf("refused, and nothing was wiped: %s: %v", w.node.Name, err))
+		return live.Refused(fmt.Sprintf("refused, and nothing was wiped: %s: %v", w.node.Name, err))
 	case errors.As(err, new(*diskwipe.FailedError)):
 		return fmt.Errorf("%s: %w; if the disk is broken, destroy it, and give the wipe up with `%s`", w.node.Name, err, rollout.GiveUpCommand(w.node.Cluster, w.id))
 	case err != nil:
@@ -110,9 +111,9 @@ func (c *wipeChange) Plan(_ context.Context, s upgrade.Survey) (upgrade.Plan, []
 	}
 	switch i := slices.IndexFunc(s.Machines, func(m upgrade.Machine) bool { return m.Name == w.node.Name }); {
 	case i < 0:
-		return empty, nil, Refused("refused: the inventory no longer has the node " + w.node.Name)
+		return empty, nil, live.Refused("refused: the inventory no longer has the node " + w.node.Name)
 	case s.Machines[i].Held != "":
-		return empty, nil, Refused("refused: " + w.node.Name + ": " + s.Machines[i].Held)
+		return empty, nil, live.Refused("refused: " + w.node.Name + ": " + s.Machines[i].Held)
 	}
 	record := upgrade.Record{
 		Cluster: w.node.Cluster, Node: w.node.Name, Run: w.id, Host: w.machine.Host, Role: w.machine.Running.Role, State: upgrade.Pending,

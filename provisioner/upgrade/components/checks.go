@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/internal/config/versions"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/util/advice"
 	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/internal/util/wording"
@@ -160,7 +161,7 @@ func (r *Runner) holdStraggler(s survey, m machine) []upgrade.Finding {
 
 // kubeletFindings reports a kubelet that is too old for the version of an API server. The API server would reject it,
 // and the pods of the node would stop.
-func (r *Runner) kubeletFindings(name string, k *upgrade.KubernetesNode, server release.Version) []upgrade.Finding {
+func (r *Runner) kubeletFindings(name string, k *guard.KubernetesNode, server release.Version) []upgrade.Finding {
 	if k == nil {
 		return nil
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/internal/safety/guard"
 	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 	"github.com/talos-provision/provision/provisioner/talos"
@@ -26,9 +28,9 @@ func images(version string) map[talos.Component]talos.ComponentSpec {
 
 // cluster is a survey of two control planes and a worker that are fit.
 func cluster(version string) survey {
-	s := survey{Survey: upgrade.Survey{Etcd: upgrade.Etcd{
+	s := survey{Survey: upgrade.Survey{Etcd: verdict.Etcd{
 		Members: []talos.Member{{ID: 1}, {ID: 2}},
-		Status: map[string]upgrade.EtcdStatus{
+		Status: map[string]verdict.EtcdStatus{
 			"cp-1": {MemberStatus: talos.MemberStatus{MemberID: 1, Leader: 1}}, "cp-2": {MemberStatus: talos.MemberStatus{MemberID: 2, Leader: 1}},
 		},
 	}}}
@@ -36,7 +38,7 @@ func cluster(version string) survey {
 		m := machine{specs: images(version)}
 		m.Name, m.Host = name, name
 		m.Running = talos.Running{Reached: true, Version: "v1.13.9", Role: upgrade.ControlPlane, Stage: "running", Ready: true, BootID: "b"}
-		m.Kubernetes = &upgrade.KubernetesNode{Name: name, Kubelet: version, Ready: true}
+		m.Kubernetes = &guard.KubernetesNode{Name: name, Kubelet: version, Ready: true}
 		if name == "w-1" {
 			m.Running.Role, m.specs = upgrade.Worker, map[talos.Component]talos.ComponentSpec{talos.Kubelet: m.specs[talos.Kubelet]}
 		}

@@ -160,7 +160,7 @@ func (n node) checkKubelet(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(nodes, func(k upgrade.KubernetesNode) bool { return k.Name == n.record.KubernetesName })
+	i := slices.IndexFunc(nodes, func(k guard.KubernetesNode) bool { return k.Name == n.record.KubernetesName })
 	switch {
 	case i < 0:
 		return fmt.Errorf("there is no Node object %s", n.record.KubernetesName)
