@@ -87,10 +87,10 @@ linters:
       - text: 'SA1019: filippo\.io/age.* not post-quantum'
         linters: [staticcheck]
       # Tests, emulators and the generators of the manual are not shipped.
-      - path: _test\.go$|^(e2e|docs|internal/testutil)/
+      - path: _test\.go$|^(e2e|docs)/
         linters: [gosec]
       # A path from a flag or the environment is the user's own choice. The servers keep this rule.
-      - path: ^(cmd|internal/(cli|setup|safety/reach|util/owner))/
+      - path: ^(cmd|internal/system|provisioner/(setup|safety/allowlist)|pxe/ipxe)/
         text: G703
       # A comment that explains a finding may stay where the rule is off.
       - linters: [nolintlint]
@@ -98,17 +98,17 @@ linters:
       # gosec checks only code that is newer than commit ad17045. These are its findings in that commit. Unlike
       # new-from-rev, a list works in a shallow clone and leaves all code to the other linters. Do not add to it.
       - text: G115
-        path: ^(cmd/provision/board/board|provisioner/(doctor/storage|store/bolt_whole|upgrade/version)|pxe/(assets/list|dhcp/(boot|rival|route)))(_linux)?\.go$
+        path: ^(cmd/provision/board/board|(provisioner/(setup/doctor/storage|state/store/bolt_whole)|inventory/release/release)|pxe/(assets/list|dhcp/(boot|rival|route)))(_linux)?\.go$
       - text: G124
         path: ^provisioner/web/login\.go$
       - text: G204
-        path: ^(internal/cli/(console|guard)|inventory/program/program|provisioner/store/storetest/etcd)(_linux)?\.go$
+        path: ^(cmd/provision/cli/(console|guard)|internal/system/program/program)(_linux)?\.go$
       - text: G402
         path: ^(bmc/tls|provisioner/talos/handshake)\.go$
       - text: G404
-        path: ^(bmc/rest|inventory/source/git|provisioner/(web/pace|webhook/deliver)|pxe/httpboot/handler)\.go$
+        path: ^(bmc/rest|inventory/source/git|provisioner/(web/pace|notify/webhook/deliver)|pxe/httpboot/handler)\.go$
       - text: G703|G704
-        path: ^(provisioner/(discovery/overlay|web/dashboard/(files|live))|pxe/httpboot/binary)\.go$
+        path: ^(provisioner/web/dashboard/(files|live)|pxe/httpboot/binary)\.go$
 formatters:
   enable:
     - gofmt

@@ -75,7 +75,7 @@ race: ## Run the tests of `make test`, except for e2e/cli, with the race detecto
 	@$(SHORTRACE) $(call ALLBUT,./e2e/cli)
 
 race-core: ## The same for bmc, pxe, the store and the daemon
-	@$(SHORTRACE) ./bmc/... ./pxe/... ./provisioner/store/... ./provisioner/daemon/...
+	@$(SHORTRACE) ./bmc/... ./pxe/... ./provisioner/state/store/... ./provisioner/daemon/...
 
 race-full: deps ## Run the tests of e2e-fleets, e2e-operator and e2e-qemu with the race detector (root; over an hour)
 	@status=0; \
@@ -116,10 +116,10 @@ e2e-vm: deps-vm ## Install, upgrade, roll back and wipe real Talos on a machine 
 chaos: deps ## Kill controllers of 300 nodes with all faults, 20 times for each of SEEDS ("1 2 3"); 15 minutes a seed. Then judge WORLDS ("1-100") that the program did not make, as many stops of a daemon, and as many bad days of a simulated operator
 	$(STATIC) E2E=required WORLD_SEEDS='$(or $(WORLDS),1-100)' go test -count=1 -timeout 120m -parallel 8 -v ./e2e/operator
 	$(STATIC) CHAOS_SEEDS='$(or $(SEEDS),1 2 3)' go test -count=1 -timeout 120m -v -run TestChaos ./e2e/chaos
-	$(STATIC) CHAOS_SEEDS=all MODEL_SEEDS=2000 go test -count=1 -timeout 180m -run 'TestNeverLosesQuorum|TestI17' ./provisioner/upgrade
+	$(STATIC) CHAOS_SEEDS=all MODEL_SEEDS=2000 go test -count=1 -timeout 180m -run 'TestNeverLosesQuorum|TestI17' ./provisioner/job/rollout
 	$(STATIC) E2E=required JOB_POINTS=all go test -count=1 -timeout 600m -parallel 4 -run TestI29AnInterruptedJob ./e2e/cli
-	$(STATIC) PREFLIGHT=all go test -count=1 -timeout 60m ./internal/safety/preflight
-	$(STATIC) MODEL_SEEDS=2000 go test -count=1 -timeout 60m -run TestModel ./provisioner/install
+	$(STATIC) PREFLIGHT=all go test -count=1 -timeout 60m ./provisioner/safety/preflight
+	$(STATIC) MODEL_SEEDS=2000 go test -count=1 -timeout 60m -run TestModel ./provisioner/job/install
 	$(STATIC) WORLD_SEEDS='$(or $(WORLDS),1-100)' go test -count=1 -timeout 120m -parallel 4 -v -run TestWorlds ./e2e/chaos
 
 # Needs root. Under TCG each boot takes minutes: E2E_ACCEL=kvm where KVM works.
@@ -177,7 +177,7 @@ bench-cluster: deps ## Upgrade Kubernetes, rotate CAs and reboot workers under t
 	$(STATIC) E2E=required go test -vet=off -timeout 180m -v -run '^$$' -bench 'KubernetesUpgrade|Rotation|RollingReboot' -benchtime 1x $(BENCHFLAGS) ./e2e/cluster
 
 bench-fleet: ## Measure the time to Ready of emulated fleets, and what a run costs the controller
-	cd provisioner/install && go test -run TestPrintTimeToReady -bench-fleet
+	cd provisioner/job/install && go test -run TestPrintTimeToReady -bench-fleet
 	go run ./e2e/bench/fleet $(BENCHFLAGS)
 
 fuzz: ## Fuzz every parser for FUZZTIME (30s) each

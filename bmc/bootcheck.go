@@ -10,7 +10,7 @@ import (
 
 	"github.com/stmcginnis/gofish/schemas"
 
-	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/bmc/bmcreport"
 )
 
 // Finding is something that the BMC shows, and that speaks against a boot.

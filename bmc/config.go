@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/input/bmcaddr"
+	"github.com/talos-provision/provision/inventory/bmcaddr"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stmcginnis/gofish/schemas"
 
-	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/bmc/bmcreport"
 )
 
 // driver is the protocol of a Client. The Client keeps what all protocols share: the limits for a BMC

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc/internal/ipmi"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // Kinds of errors, for errors.Is. The text of a returned error names the BMC, the operation, and

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stmcginnis/gofish/schemas"
 
-	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/bmc/bmcreport"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/ipmisim"
-	"github.com/talos-provision/provision/internal/safety/bmcreport"
 )
 
 var reportingProfiles = []redfishtest.Profile{

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stmcginnis/gofish/schemas"
 
-	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/bmc/bmcreport"
 )
 
 // readFaults costs no request while the system is OK. Healthy machines often have a warning further down, such as an uncabled port.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/bmc/bmcreport"
 	"github.com/talos-provision/provision/bmc/redfishtest"
-	"github.com/talos-provision/provision/internal/safety/bmcreport"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/bmc/bmcreport"
 )
 
 // examine reads the power and the event log. IPMI has no standard way to show the other topics.

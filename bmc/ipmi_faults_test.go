@@ -14,8 +14,8 @@ import (
 
 	"github.com/talos-provision/provision/bmc/internal/ipmi"
 	"github.com/talos-provision/provision/e2e/ipmisim"
-	"github.com/talos-provision/provision/internal/testutil/ipmitest"
-	"github.com/talos-provision/provision/internal/testutil/ipmitest/embedded"
+	"github.com/talos-provision/provision/e2e/support/ipmitest"
+	"github.com/talos-provision/provision/e2e/support/ipmitest/embedded"
 )
 
 // board is an embedded BMC, with the privilege levels that each login has requested.

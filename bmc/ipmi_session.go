@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc/internal/ipmi"
-	"github.com/talos-provision/provision/internal/input/bmcaddr"
+	"github.com/talos-provision/provision/inventory/bmcaddr"
 )
 
 // schemeIPMI begins the address of a BMC that is asked by IPMI. Nothing falls back to it, because its

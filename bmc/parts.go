@@ -10,7 +10,7 @@ import (
 
 	"github.com/stmcginnis/gofish/schemas"
 
-	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/bmc/bmcreport"
 )
 
 // Parts is what a BMC shows of the parts of its machine. Many show no memory, disks or cards while

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stmcginnis/gofish/schemas"
 
-	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/bmc/bmcreport"
 )
 
 // readDrives takes the first of three places that lists any, because a BMC may show the same drives in all of them.

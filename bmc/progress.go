@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/safety/bmcreport"
+	"github.com/talos-provision/provision/bmc/bmcreport"
 )
 
 // BootProgress is how far a machine has booted, as its BMC shows it. Many BMCs show nothing or an old

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/input/bmcaddr"
+	"github.com/talos-provision/provision/inventory/bmcaddr"
 )
 
 // tlsConfig configures the trust in this BMC only.

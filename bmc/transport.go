@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/talos-provision/provision/internal/input/bmcaddr"
+	"github.com/talos-provision/provision/inventory/bmcaddr"
 )
 
 // maxBody limits a response body, in bytes. The largest document, an Assembly, is much smaller.

@@ -18,7 +18,7 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/qemu"
 	"github.com/talos-provision/provision/e2e/qemu/image"
-	"github.com/talos-provision/provision/internal/testutil/stopwatch"
+	"github.com/talos-provision/provision/e2e/support/stopwatch"
 )
 
 // wire is a boot network in which the boot services run as a process. The tests use independent

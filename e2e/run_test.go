@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/qemu"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // provision is the running program in the site's namespace.

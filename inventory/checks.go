@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 

@@ -7,8 +7,8 @@ import (
 	"path"
 	"regexp"
 
-	"github.com/talos-provision/provision/internal/input/bmcaddr"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/inventory/bmcaddr"
 )
 
 var envPattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)

@@ -4,8 +4,8 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/config/legacy"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/inventory/legacy"
 )
 
 // The fields with a node's patches.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/config/legacy"
+	"github.com/talos-provision/provision/inventory/legacy"
 	"github.com/talos-provision/provision/inventory/maintenance"
 	"github.com/talos-provision/provision/inventory/schematic"
 )

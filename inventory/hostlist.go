@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // maxHosts limits the number of names in one list.

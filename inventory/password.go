@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/secret"
 )
 
 // ErrNoPassword means that a BMC has an address, but no way to its password.

@@ -14,8 +14,8 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/input/secret"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/secret"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // SchematicReader returns the content of a schematic file. The name is absolute, or begins in the inventory's folder.

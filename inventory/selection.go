@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // Selection says which nodes are meant. A node must match all conditions. An empty Selection

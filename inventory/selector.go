@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // Selector is a list of conditions on labels. All of them must be true.

@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/platform"
+	"github.com/talos-provision/provision/internal/system/platform"
 )
 
 // stamp shows whether a file has changed since it was read. It includes the change time of the

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/inventory/release"
 )
 
 // argument is a kernel argument with its required value. Talos uses the first occurrence of the

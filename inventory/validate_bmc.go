@@ -3,7 +3,7 @@ package inventory
 import (
 	"strings"
 
-	"github.com/talos-provision/provision/internal/input/bmcaddr"
+	"github.com/talos-provision/provision/inventory/bmcaddr"
 )
 
 // passwordFields are the fields for a BMC's password.

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // judge reports errors between the values of one node. Errors in single values were reported when

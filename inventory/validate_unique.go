@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/input/bmcaddr"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/inventory/bmcaddr"
 	"github.com/talos-provision/provision/inventory/identity"
 )
 

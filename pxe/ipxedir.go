@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/pxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
 )
 
 const getIPXE = "run `provision assets ipxe`, or set ipxeDir to a directory with your own binaries"

@@ -17,7 +17,7 @@ import (
 
 	"github.com/pin/tftp/v3"
 
-	"github.com/talos-provision/provision/internal/testutil/stopwatch"
+	"github.com/talos-provision/provision/e2e/support/stopwatch"
 	"github.com/talos-provision/provision/pxe/dhcp"
 	"github.com/talos-provision/provision/pxe/httpboot"
 	ours "github.com/talos-provision/provision/pxe/tftp"

@@ -5,7 +5,7 @@ package main
 import (
 	"os"
 
-	"github.com/talos-provision/provision/internal/cli"
+	"github.com/talos-provision/provision/cmd/provision/cli"
 )
 
 // version is set by the linker (see Makefile). Without the Makefile, it is "dev".

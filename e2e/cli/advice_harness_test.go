@@ -7,9 +7,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/talos-provision/provision/cmd/provision/cli"
 	"github.com/talos-provision/provision/cmd/provision/settings"
-	"github.com/talos-provision/provision/internal/cli"
-	"github.com/talos-provision/provision/internal/testutil/userdocs"
+	"github.com/talos-provision/provision/e2e/support/userdocs"
 	"github.com/talos-provision/provision/inventory"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/qemu/image"
-	"github.com/talos-provision/provision/provisioner/doctor"
+	"github.com/talos-provision/provision/provisioner/setup/doctor"
 	"github.com/talos-provision/provision/pxe"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/outofband"
+	"github.com/talos-provision/provision/provisioner/job/outofband"
 )
 
 func TestBMCBoot(t *testing.T) {

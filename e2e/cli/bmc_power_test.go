@@ -12,9 +12,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/cmd/provision/cli"
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/internal/cli"
-	"github.com/talos-provision/provision/provisioner/outofband"
+	"github.com/talos-provision/provision/provisioner/job/outofband"
 )
 
 func TestBMCPower(t *testing.T) {

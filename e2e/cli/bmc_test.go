@@ -11,7 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/outofband"
+	"github.com/talos-provision/provision/provisioner/job/outofband"
 )
 
 // onFleet returns the arguments of a bmc command for nodes of a fleet. If nodes is empty, it

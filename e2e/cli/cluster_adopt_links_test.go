@@ -13,8 +13,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/internal/setup/adopt"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/setup/adopt"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/testutil/clitest"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 )
 
 func TestMergeWritesToTheKubeconfigOfKubectl(t *testing.T) {

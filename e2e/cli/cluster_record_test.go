@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // amend changes what the state knows about the nodes.

@@ -24,7 +24,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 )
 
 const rotatedBundle = "generated/secrets.yaml"

@@ -20,13 +20,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
+	"github.com/talos-provision/provision/cmd/provision/cli"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/internal/cli"
-	"github.com/talos-provision/provision/internal/config/rotation"
-	"github.com/talos-provision/provision/internal/testutil/clitest"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -131,7 +131,7 @@ func (s *rotationSite) killIn(pass rotation.Pass, node string) {
 			break
 		}
 		// On a busy host, the short timer may end a try before the kill. The next command retries it.
-		if !strings.Contains(r.err, string(upgrade.VerdictUndone)) || attempts == 1 {
+		if !strings.Contains(r.err, string(rollout.VerdictUndone)) || attempts == 1 {
 			s.t.Fatalf("it has ended with status %d before %s got the pass %s:\n%s%s", r.status, node, pass, r.out, r.err)
 		}
 		<-started
@@ -350,7 +350,7 @@ func TestARotationWithoutTheKubernetesAPIProposesNoFlagThatItLacks(t *testing.T)
 	t.Parallel()
 	s := newRenderedSite(t, fleet.Config{Clusters: oneAndOne}, "v1.35.0", "# none\n")
 	r := provision(t, "cluster", "rotate", "prod", "--dry-run", "--config", s.ConfigFile())
-	r.says(t, exitRefused, string(upgrade.CodeKubernetesAPI))
+	r.says(t, exitRefused, string(rollout.CodeKubernetesAPI))
 	if said := r.out + r.err; strings.Contains(said, "--no-drain") || strings.Contains(said, "--kubeconfig") {
 		t.Error(said)
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/health"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/status/health"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
-	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/status/health"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

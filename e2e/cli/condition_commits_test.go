@@ -7,8 +7,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -82,7 +82,7 @@ func TestResumeNeedsNoDaemonAndNoTerminalWithinTheApprovedPlan(t *testing.T) {
 	s.command(append([]string{"--single-node", "--yes"}, withoutKubernetes...)...).says(t, exitFailed)
 	s.provision("resume", "--dry-run").says(t, exitDone, "node-02")
 	swapFiles(t, s.Fleet, "prod/node-01.yaml", "prod/node-02.yaml") // I11
-	s.provision("resume", "--yes").says(t, exitRefused, string(upgrade.CodeWrongMachine))
+	s.provision("resume", "--yes").says(t, exitRefused, string(rollout.CodeWrongMachine))
 	swapFiles(t, s.Fleet, "prod/node-01.yaml", "prod/node-02.yaml")
 	s.provision("resume").says(t, exitFailed)
 	if c := shownCondition(t, s.Fleet); s.machine("node-02").Installers() != 2 || !c.Has(web.BlockerRolloutFailed) {
@@ -106,7 +106,7 @@ func TestI24ANodeThatDiesInItsTurnIsRemovedAndTheRolloutGoesOn(t *testing.T) {
 	s.provision("reboot", "--node", "node-03", "--powercycle", "--reboot-timeout", "1s", "--yes").says(t, exitFailed)
 	s.kill("node-03")
 	boot()
-	s.provision("remove", "node-02", "--yes").says(t, exitRefused, string(upgrade.CodeUnfinished))
+	s.provision("remove", "node-02", "--yes").says(t, exitRefused, string(rollout.CodeUnfinished))
 	s.provision("remove", "node-03", "--dead", "--yes").says(t, exitDone)
 	s.provision("resume")
 	if c := shownCondition(t, s.Fleet); len(c.Blockers) > 0 {

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // balancer forwards connections to a Kubernetes API while it is up. The API's certificate does not name it.

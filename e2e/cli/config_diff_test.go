@@ -16,7 +16,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/object"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/internal/testutil/gittest"
+	"github.com/talos-provision/provision/e2e/support/gittest"
 )
 
 func TestI9OnlyPlainValuesAreShownAndOnlyByTheDiff(t *testing.T) {

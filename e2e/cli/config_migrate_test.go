@@ -9,7 +9,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/internal/setup/migrate"
+	"github.com/talos-provision/provision/provisioner/setup/migrate"
 )
 
 // followRefusal returns the command with which config migrate refuses.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/talos-provision/provision/cmd/provision/settings"
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/doctor"
+	"github.com/talos-provision/provision/provisioner/setup/doctor"
 )
 
 // Some configurations can never work. Every command that would use one must refuse it at once, with

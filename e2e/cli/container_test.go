@@ -16,9 +16,9 @@ import (
 	"github.com/talos-provision/provision/e2e/talosnode"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 )
 
 const (
@@ -61,10 +61,10 @@ func (s containerSite) restart(m *fleet.Machine, c talosnode.Container) {
 }
 
 // blocks returns the nodes that the plan of a command refuses with a code.
-func (s containerSite) blocks(code upgrade.Code, command ...string) (nodes []string) {
+func (s containerSite) blocks(code rollout.Code, command ...string) (nodes []string) {
 	s.t.Helper()
 	r := s.provision(slices.Concat(command, []string{"--cluster", "prod", "--no-drain", "--dry-run", "-o", "json"})...)
-	var plan upgrade.Plan
+	var plan rollout.Plan
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil {
 		s.t.Fatalf("%q: %v\n%s%s", command, err, r.out, r.err)
 	}
@@ -126,11 +126,11 @@ func TestI14AContainerWithAnotherOrNoNodeIDIsNotTheNode(t *testing.T) {
 			s.provision("config", "diff", "--cluster", "prod").says(t, exitFailed, "node ID")
 			s.provision("plan", "--cluster", "prod").says(t, exitDone, "could not be compared", "node ID")
 			s.patch(sysctlPatch)
-			if got := s.blocks(upgrade.CodeWrongMachine, "config", "apply"); !slices.Equal(got, []string{"node-02"}) {
+			if got := s.blocks(rollout.CodeWrongMachine, "config", "apply"); !slices.Equal(got, []string{"node-02"}) {
 				t.Errorf("wrong machines: %q, want node-02", got)
 			}
-			s.applyConfig().says(t, exitRefused, string(upgrade.CodeWrongMachine))
-			s.provision("remove", "node-02", "--cluster", "prod", "--yes").says(t, exitRefused, string(upgrade.CodeWrongMachine))
+			s.applyConfig().says(t, exitRefused, string(rollout.CodeWrongMachine))
+			s.provision("remove", "node-02", "--cluster", "prod", "--yes").says(t, exitRefused, string(rollout.CodeWrongMachine))
 			s.untouched()
 		})
 	}
@@ -140,7 +140,7 @@ func TestAPlanThatNeedsARebootOfAContainerIsBlocked(t *testing.T) {
 	s := newContainerSite(t, fleet.Config{})
 	s.patch(filePatch)
 	for _, command := range [][]string{{"reboot"}, {"upgrade", "--to", after}, {"upgrade", "--to", after, "--method", "pxe"}, {"config", "apply"}} {
-		if got, want := s.blocks(upgrade.CodeContainer, command...), []string{"node-01", "node-02", "node-03"}; !slices.Equal(got, want) {
+		if got, want := s.blocks(rollout.CodeContainer, command...), []string{"node-01", "node-02", "node-03"}; !slices.Equal(got, want) {
 			t.Errorf("%q is blocked for %q, want %q", command, got, want)
 		}
 		s.provision(slices.Concat(command, []string{"--cluster", "prod", "--no-drain", "--single-node", "--yes"})...).says(t, exitRefused)

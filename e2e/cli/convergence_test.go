@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
 // verdictIs checks the status of `cluster health`, and that it has exactly these codes.

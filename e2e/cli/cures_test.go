@@ -13,8 +13,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
-	"github.com/talos-provision/provision/internal/testutil/kubeapps"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/e2e/support/kubeapps"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -135,7 +135,7 @@ func TestI24AConfigChangeGoesBeforeTheFailedRebootThatItCures(t *testing.T) {
 	s := newPatchedSite(t, fleet.Config{Kubernetes: true, Clusters: oneAndTwoWorkers, TimeScale: 0.01})
 	s.startLabelledApp()
 	edit(t, s.Fleet, "provision.yaml", "verifyTimeout: 2m", "verifyTimeout: 8s")
-	s.provision("reboot", "--exclude", "node-01", "--yes").says(t, exitFailed, string(upgrade.VerdictWorkloads))
+	s.provision("reboot", "--exclude", "node-01", "--yes").says(t, exitFailed, string(rollout.VerdictWorkloads))
 	edit(t, s.Fleet, "provision.yaml", "verifyTimeout: 8s", "verifyTimeout: 2m")
 	failure := s.findFailure()
 
@@ -282,7 +282,7 @@ func TestI24ADaemonTakesARevertAndTheRemovalOfADeadNodeBeforeAFailedReboot(t *te
 	if err := s.Kubernetes("prod").AddPod(t.Context(), kubeapi.Pod{Namespace: "default", Name: "stuck", Node: "node-02"}); err != nil {
 		t.Fatal(err)
 	}
-	s.provision("reboot", "--drain-timeout", "5s", "--evict-bare-pods", "--yes").says(t, exitFailed, string(upgrade.VerdictDrain))
+	s.provision("reboot", "--drain-timeout", "5s", "--evict-bare-pods", "--yes").says(t, exitFailed, string(rollout.VerdictDrain))
 	s.Kubernetes("prod").StartKubelet("node-02")
 
 	put(t, s.Fleet, "p.yaml", labelPatch)

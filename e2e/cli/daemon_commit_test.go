@@ -9,11 +9,11 @@ import (
 
 	"github.com/talos-provision/provision/bmc"
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/internal/cluster/controllers"
-	"github.com/talos-provision/provision/internal/testutil/clitest"
-	"github.com/talos-provision/provision/provisioner/health"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/outofband"
+	"github.com/talos-provision/provision/e2e/support/clitest"
+	"github.com/talos-provision/provision/provisioner/daemon/controllers"
+	"github.com/talos-provision/provision/provisioner/job/outofband"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/status/health"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/talos-provision/provision/cmd/provision/cli"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/backup/agekeys"
-	"github.com/talos-provision/provision/internal/cli"
+	"github.com/talos-provision/provision/provisioner/job/backup/agekeys"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

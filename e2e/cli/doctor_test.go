@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/doctor"
+	"github.com/talos-provision/provision/provisioner/setup/doctor"
 )
 
 // report returns the findings that `provision doctor -o json` printed for each check.

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/talos-provision/provision/internal/cli"
-	"github.com/talos-provision/provision/internal/util/failpoint"
+	"github.com/talos-provision/provision/cmd/provision/cli"
+	"github.com/talos-provision/provision/provisioner/state/store/failpoint"
 )
 
 // failpointFile is an environment variable that names the file with an interruption, for a test binary that runs as provision.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/job/install"
 )
 
 var singleNode = fleet.Cluster{Name: "prod", ControlPlanes: 1}

@@ -10,10 +10,10 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/health"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
 func (s upgradeSite) undergo(node string, events ...string) {
@@ -44,7 +44,7 @@ func TestARolloutQuotesTheBMCOfAServerThatStopsInPOST(t *testing.T) {
 	s.rebootWorker("--dry-run").says(t, exitDone, fleet.FailedDIMM)
 
 	r := s.rebootWorker("--powercycle", "--reboot-timeout", "2s", "-o", "json")
-	failure := wantFailure(t, eventsOf(t, r.out), upgrade.VerdictGone, fleet.FailedDIMM)
+	failure := wantFailure(t, eventsOf(t, r.out), rollout.VerdictGone, fleet.FailedDIMM)
 	if strings.Contains(failure.Hint, "--bmc-rescue") {
 		t.Errorf("the advice is a power cycle: %s", failure.Hint)
 	}
@@ -90,7 +90,7 @@ func TestI30ARescueLeavesThePowerOnDuringAFirmwareUpdate(t *testing.T) {
 	s.undergo("node-02", fleet.UpdateStaging)
 
 	r := s.rebootWorker("--powercycle", "--bmc-rescue", "--reboot-timeout", "2s", "-o", "json")
-	wantFailure(t, eventsOf(t, r.out), upgrade.VerdictGone, "Firmware Update: BIOS")
+	wantFailure(t, eventsOf(t, r.out), rollout.VerdictGone, "Firmware Update: BIOS")
 	s.provision("bmc", "power", "cycle", "--node", "node-02", "--yes").says(t, exitRefused, "Firmware Update: BIOS")
 	s.wantHarmed()
 
@@ -191,7 +191,7 @@ func TestAFailedVolumeIsNamedByTheRolloutAndByHealth(t *testing.T) {
 
 	s.undergo("node-02", fleet.DataDiskFault)
 	r := s.rebootWorker("--verify-timeout", "5s", "-o", "json")
-	wantFailure(t, eventsOf(t, r.out), upgrade.VerdictNotReady, volume)
+	wantFailure(t, eventsOf(t, r.out), rollout.VerdictNotReady, volume)
 	s.provision("cluster", "health").says(t, exitFailed, volume, "input/output error", fleet.FailedDrive)
 
 	s.undergo("node-02", fleet.DataDiskRepair)
@@ -231,7 +231,7 @@ func TestI9ThePlanOfARebootNamesPendingBIOSSettingsWithoutTheirValues(t *testing
 	})
 
 	r := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne, Profile: profile}).rebootWorker("--dry-run")
-	r.says(t, exitDone, string(upgrade.CodeBIOSPending), "IscsiChapSecret", "--powercycle")
+	r.says(t, exitDone, string(rollout.CodeBIOSPending), "IscsiChapSecret", "--powercycle")
 
 	if strings.Contains(r.out, secret) {
 		t.Errorf("the plan shows the value: %s", r.out)

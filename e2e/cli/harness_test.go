@@ -17,15 +17,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/cmd/provision/cli"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/cli"
-	"github.com/talos-provision/provision/internal/testutil/clitest"
-	"github.com/talos-provision/provision/internal/util/sudo"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/e2e/support/clitest"
+	"github.com/talos-provision/provision/internal/system/sudo"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

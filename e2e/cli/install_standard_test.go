@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
 func (s upgradeSite) reinstallAlone(node string, args ...string) result {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/testutil/stopwatch"
+	"github.com/talos-provision/provision/e2e/support/stopwatch"
 )
 
 // mute starts a server that accepts connections and never answers. It returns the address, and a

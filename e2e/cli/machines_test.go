@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/job/install"
 )
 
 // move renames a file or folder of a fleet's inventory, as `git mv` does.

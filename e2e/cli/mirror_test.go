@@ -10,7 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/internal/config/patches"
+	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
 // The cluster is one of `cluster init`, and gets the recipe of the manual.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/internal/safety/preflight"
-	"github.com/talos-provision/provision/provisioner/health"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/status/health"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -64,10 +64,10 @@ func (s upgradeSite) wantFutureKept(job string) {
 	}
 }
 
-func (s upgradeSite) plannedCodes(args ...string) (codes []upgrade.Code) {
+func (s upgradeSite) plannedCodes(args ...string) (codes []rollout.Code) {
 	s.t.Helper()
 
-	var plan upgrade.Plan
+	var plan rollout.Plan
 	r := s.command(append(args, "--single-node", "--dry-run", "-o", "json")...)
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil {
 		s.t.Fatalf("%v: %+v", err, r)
@@ -111,7 +111,7 @@ func TestANodeOfTheNextTalosKeepsWhatIsUnknownThroughEveryJob(t *testing.T) {
 	s.nameNoInstaller()
 	s.moveAhead(untestedTalos)
 
-	if codes := s.plannedCodes(); !slices.Contains(codes, upgrade.CodeTalosTooNew) || slices.Contains(codes, upgrade.CodeDowngrade) {
+	if codes := s.plannedCodes(); !slices.Contains(codes, rollout.CodeTalosTooNew) || slices.Contains(codes, rollout.CodeDowngrade) {
 		t.Errorf("with the old version in the inventory, the plan has %v", codes)
 	}
 
@@ -135,18 +135,18 @@ func TestANodeOfTheNextTalosKeepsWhatIsUnknownThroughEveryJob(t *testing.T) {
 		s.wantFutureKept(strings.Join(job, " "))
 	}
 
-	if codes := s.plannedCodes("--to", knownTalos, "--downgrade"); !slices.Contains(codes, upgrade.CodeConfigRefused) {
+	if codes := s.plannedCodes("--to", knownTalos, "--downgrade"); !slices.Contains(codes, rollout.CodeConfigRefused) {
 		t.Errorf("the older Talos could not read the config, but the plan has only %v", codes)
 	}
 
 	edit(t, s.Fleet, "nodes/_defaults.yaml", "talosVersion:", "kubernetesVersion: v1.38.0\ntalosVersion:")
-	if r := s.provision("plan"); !strings.Contains(r.out, string(upgrade.CodeKubernetesDowngrade)) || strings.Contains(r.out, "-> v1.38.0") {
+	if r := s.provision("plan"); !strings.Contains(r.out, string(rollout.CodeKubernetesDowngrade)) || strings.Contains(r.out, "-> v1.38.0") {
 		t.Errorf("after a revert of Kubernetes, the plan is:\n%s", r.out)
 	}
 
 	s.provision("upgrade", "--kubernetes", "v1.40.0", "--dry-run").says(t, exitRefused)
 
-	if codes := s.plannedCodes("--to", "v1.17.0"); !slices.Contains(codes, upgrade.CodeTalosTooNew) {
+	if codes := s.plannedCodes("--to", "v1.17.0"); !slices.Contains(codes, rollout.CodeTalosTooNew) {
 		t.Errorf("two minor versions ahead, the plan has %v", codes)
 	}
 }
@@ -163,7 +163,7 @@ func TestANodeThatIsFarAheadStaysManageable(t *testing.T) {
 		}
 	}
 
-	if codes := s.plannedCodes("--downgrade"); slices.ContainsFunc(codes, func(c upgrade.Code) bool { return c != upgrade.CodeTalosTooNew }) {
+	if codes := s.plannedCodes("--downgrade"); slices.ContainsFunc(codes, func(c rollout.Code) bool { return c != rollout.CodeTalosTooNew }) {
 		t.Errorf("the plan of a downgrade has %v", codes)
 	}
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/config/rotation"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/record"
 )
 
 // interruptedKind is a row of the test of interrupted jobs.
@@ -116,7 +116,7 @@ func hangInFirmware(s upgradeSite, node string) (mend func()) {
 func TestEveryKindOfJobIsInterrupted(t *testing.T) {
 	t.Parallel()
 	missing := []string{record.KindInstall, record.KindRestore, kindRotation}
-	for _, kind := range rollout.Kinds {
+	for _, kind := range kinds.Kinds {
 		missing = append(missing, kind.Name)
 	}
 	for _, row := range interruptedKinds {

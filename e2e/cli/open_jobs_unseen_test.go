@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/health"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
 const reinstallWorker = "install --node node-02 --reinstall node-02 --no-drain --yes"

@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/talos-provision/provision/e2e/internal/standins"
-	"github.com/talos-provision/provision/internal/testutil/kubeapps"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/e2e/support/kubeapps"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 )
 
 // quorumOnLocalVolumes has a member on each of three workers.
@@ -77,7 +77,7 @@ func TestI27TheOnlyWorkerIsNeverLeftCordoned(t *testing.T) {
 		s.AwaitReady(t, "pair", 3)
 		s.awaitBudgets()
 
-		s.rebootHastily("node-02").failure().says(t, exitFailed, string(upgrade.VerdictDrain), "pair/member")
+		s.rebootHastily("node-02").failure().says(t, exitFailed, string(rollout.VerdictDrain), "pair/member")
 		members, web := s.Apps.CountReady(t.Context(), "pair", "member"), s.Apps.CountReady(t.Context(), "pair", "web")
 		if members != 2 || web != 1 {
 			t.Errorf("the command has ended with %d Ready members and %d Ready web servers", members, web)
@@ -204,7 +204,7 @@ func TestI27ADrainWaitsForWhatEndsByItself(t *testing.T) {
 		longhorn := s.StartLonghorn(t, threeWorkers(), standins.Volume{Name: "pvc-wide", Nodes: threeWorkers(), PodNode: "node-03"})
 		longhorn.SetPolicy(t, standins.BlockForEviction)
 
-		s.rebootHastily("node-02").failure().says(t, exitFailed, string(upgrade.VerdictDrain), "pvc-wide", "node-drain-policy")
+		s.rebootHastily("node-02").failure().says(t, exitFailed, string(rollout.VerdictDrain), "pvc-wide", "node-drain-policy")
 		s.wantRebooted()
 	})
 
@@ -222,7 +222,7 @@ func TestI27ADrainWaitsForWhatEndsByItself(t *testing.T) {
 	site.test("but not for the attachment of a deleted volume", func(t *testing.T, s operatorSite) {
 		s.StartAttacher(t, standins.AttacherOptions{Node: "node-02", HasLeftover: true})
 
-		s.planReboot("node-02").wantNamed(upgrade.CodeDowntime, standins.LeftoverAttachment)
+		s.planReboot("node-02").wantNamed(rollout.CodeDowntime, standins.LeftoverAttachment)
 		s.rebootHastily("node-02").says(t, exitDone)
 		s.wantRebooted("node-02")
 	})

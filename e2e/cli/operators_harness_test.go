@@ -15,7 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/internal/standins"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 )
 
 const (
@@ -121,7 +121,7 @@ func wantCopies(t *testing.T, name string, data *standins.Data, fewest, now int)
 
 // rebootPlan is the result of a dry run.
 type rebootPlan struct {
-	upgrade.Plan
+	rollout.Plan
 	t      *testing.T
 	status int
 }
@@ -139,7 +139,7 @@ func (s operatorSite) planReboot(nodes string) rebootPlan {
 }
 
 // describe returns the findings with a code as one text.
-func (p rebootPlan) describe(code upgrade.Code) string {
+func (p rebootPlan) describe(code rollout.Code) string {
 	var text strings.Builder
 	for _, f := range p.All() {
 		if f.Code == code {
@@ -150,7 +150,7 @@ func (p rebootPlan) describe(code upgrade.Code) string {
 	return text.String()
 }
 
-func (p rebootPlan) wantNamed(code upgrade.Code, names ...string) {
+func (p rebootPlan) wantNamed(code rollout.Code, names ...string) {
 	p.t.Helper()
 	for _, name := range names {
 		if !strings.Contains(p.describe(code), name) {
@@ -159,7 +159,7 @@ func (p rebootPlan) wantNamed(code upgrade.Code, names ...string) {
 	}
 }
 
-func (p rebootPlan) wantUnnamed(code upgrade.Code, names ...string) {
+func (p rebootPlan) wantUnnamed(code rollout.Code, names ...string) {
 	p.t.Helper()
 	for _, name := range names {
 		if strings.Contains(p.describe(code), name) {
@@ -168,7 +168,7 @@ func (p rebootPlan) wantUnnamed(code upgrade.Code, names ...string) {
 	}
 }
 
-func (p rebootPlan) wantNone(code upgrade.Code) {
+func (p rebootPlan) wantNone(code rollout.Code) {
 	p.t.Helper()
 	if found := p.describe(code); found != "" {
 		p.t.Errorf("the plan has %s", found)
@@ -179,7 +179,7 @@ func (p rebootPlan) wantHeld(want ...string) {
 	p.t.Helper()
 	var held []string
 	for _, n := range p.Nodes {
-		if n.Action == upgrade.ActionHold {
+		if n.Action == rollout.ActionHold {
 			held = append(held, n.Node)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/internal/standins"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 )
 
 // ordinaryCluster collects what the operators of one cluster have.
@@ -69,8 +69,8 @@ func TestI27OrdinaryStatesOfOperatorsStopNoRollout(t *testing.T) {
 
 		plan := s.planReboot("node-[02-04]")
 		plan.wantHeld()
-		plan.wantNone(upgrade.CodeStorageDegraded)
-		plan.wantNone(upgrade.CodeBudget)
+		plan.wantNone(rollout.CodeStorageDegraded)
+		plan.wantNone(rollout.CodeBudget)
 
 		s.reboot("node-[02-04]").says(t, exitDone)
 		s.wantRebooted(threeWorkers()...)

@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/e2e/internal/standins"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 )
 
 func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
@@ -24,8 +24,8 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		plan := s.planReboot(workers)
 		plan.wantHeld("node-03")
-		plan.wantNamed(upgrade.CodeBudget, "single", "enablePDB")
-		plan.wantUnnamed(upgrade.CodeBudget, "triple")
+		plan.wantNamed(rollout.CodeBudget, "single", "enablePDB")
+		plan.wantUnnamed(rollout.CodeBudget, "triple")
 
 		single.DisablePDB(t)
 		s.reboot("node-03").says(t, exitDone)
@@ -40,7 +40,7 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 		}
 		s.AwaitRound(t)
 
-		s.planReboot("node-02").wantNamed(upgrade.CodeStorageDegraded, "short/short")
+		s.planReboot("node-02").wantNamed(rollout.CodeStorageDegraded, "short/short")
 		health := s.provision("cluster", "health", "--timeout", "3s").out
 		if !strings.Contains(health, "kubectl uncordon node-04") || !strings.Contains(health, "short/short") {
 			t.Errorf("the health names neither the cordon nor the database:\n%s", health)
@@ -56,15 +56,15 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		plan := s.planReboot(workers)
 		plan.wantHeld("node-03", "node-04")
-		plan.wantNamed(upgrade.CodeBudget, "pvc-stopped", "pvc-running", "node-drain-policy")
-		plan.wantUnnamed(upgrade.CodeBudget, "pvc-three", longhorn.NameManager("node-02"))
+		plan.wantNamed(rollout.CodeBudget, "pvc-stopped", "pvc-running", "node-drain-policy")
+		plan.wantUnnamed(rollout.CodeBudget, "pvc-three", longhorn.NameManager("node-02"))
 
 		longhorn.SetPolicy(t, standins.AllowIfReplicaStopped)
-		s.planReboot("node-[02-03]").wantNone(upgrade.CodeBudget)
+		s.planReboot("node-[02-03]").wantNone(rollout.CodeBudget)
 		s.planReboot(workers).wantHeld("node-04")
 
 		longhorn.SetPolicy(t, standins.AlwaysAllow)
-		s.planReboot(workers).wantNone(upgrade.CodeBudget)
+		s.planReboot(workers).wantNone(rollout.CodeBudget)
 	})
 
 	site.test("a replica stops only with a pod that cannot leave", func(t *testing.T, s operatorSite) {
@@ -72,8 +72,8 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 			standins.Volume{Name: "pvc-pinned", Nodes: []string{"node-03"}, PodNode: "node-03"},
 			standins.Volume{Name: "pvc-roaming", Nodes: []string{"node-04"}})
 		s.awaitBudgets()
-		s.planReboot("node-03").wantNamed(upgrade.CodeBudget, string(standins.AllowIfReplicaStopped))
-		s.planReboot("node-04").wantUnnamed(upgrade.CodeBudget, string(standins.AllowIfReplicaStopped))
+		s.planReboot("node-03").wantNamed(rollout.CodeBudget, string(standins.AllowIfReplicaStopped))
+		s.planReboot("node-04").wantUnnamed(rollout.CodeBudget, string(standins.AllowIfReplicaStopped))
 
 		longhorn.SetPolicy(t, standins.AllowIfReplicaStopped)
 		s.planReboot(workers).wantHeld("node-04")
@@ -85,9 +85,9 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 		s.StartRook(t, standins.RookOptions{Nodes: threeWorkers(), Forgotten: []string{"node-03", "removed"}})
 
 		refused := s.provision("reboot", "--node", workers, "--dry-run")
-		refused.says(t, exitRefused, string(upgrade.CodeStorageDegraded))
+		refused.says(t, exitRefused, string(rollout.CodeStorageDegraded))
 		s.runPrintedKubectl(refused, "delete")
-		s.planReboot(workers).wantNone(upgrade.CodeStorageDegraded)
+		s.planReboot(workers).wantNone(rollout.CodeStorageDegraded)
 	})
 
 	site.test("a wipe takes the only copy of a volume", func(t *testing.T, s operatorSite) {
@@ -128,7 +128,7 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		plan := s.planReboot(workers)
 		plan.wantHeld("node-03")
-		plan.wantNamed(upgrade.CodeBudget, "Deployment strict/member")
+		plan.wantNamed(rollout.CodeBudget, "Deployment strict/member")
 
 		scale := s.Kubernetes("prod").Client.CoreV1().RESTClient().Patch(types.MergePatchType)
 		scale.AbsPath("/apis/apps/v1/namespaces/strict/deployments/member").Body([]byte(`{"spec": {"replicas": 2}}`))
@@ -148,7 +148,7 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		plan := s.planReboot(workers)
 		plan.wantHeld("node-04")
-		plan.wantNamed(upgrade.CodeBudget, "twice/member", "twice/second")
+		plan.wantNamed(rollout.CodeBudget, "twice/member", "twice/second")
 	})
 
 	site.test("VMs migrate, are shut down or hold their node", func(t *testing.T, s operatorSite) {
@@ -163,9 +163,9 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		plan := s.planReboot(workers)
 		plan.wantHeld("node-04")
-		plan.wantNamed(upgrade.CodeBudget, "rooted", "evictionStrategy")
-		plan.wantNamed(upgrade.CodeDowntime, "plain", "unable")
-		plan.wantUnnamed(upgrade.CodeDowntime, "mobile", "willing", "halted", "hp-volume")
+		plan.wantNamed(rollout.CodeBudget, "rooted", "evictionStrategy")
+		plan.wantNamed(rollout.CodeDowntime, "plain", "unable")
+		plan.wantUnnamed(rollout.CodeDowntime, "mobile", "willing", "halted", "hp-volume")
 	})
 
 	site.test("Rook's daemons do not crowd out an application", func(t *testing.T, s operatorSite) {
@@ -176,22 +176,22 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 
 		plan := s.planReboot(workers)
 		plan.wantHeld()
-		plan.wantNone(upgrade.CodeBudget)
-		plan.wantNamed(upgrade.CodeDowntime, "wiki/wiki")
-		plan.wantUnnamed(upgrade.CodeDowntime, "rook-ceph-osd", "rook-ceph-mon", "rook-ceph-crashcollector", "rook-ceph-exporter")
+		plan.wantNone(rollout.CodeBudget)
+		plan.wantNamed(rollout.CodeDowntime, "wiki/wiki")
+		plan.wantUnnamed(rollout.CodeDowntime, "rook-ceph-osd", "rook-ceph-mon", "rook-ceph-crashcollector", "rook-ceph-exporter")
 	})
 
 	site.test("a custom check replaces ours", func(t *testing.T, s operatorSite) {
 		rook := s.StartRook(t, standins.RookOptions{Nodes: threeWorkers()})
 		rook.Lose("node-04")
 		rook.AwaitCheck(t)
-		s.planReboot(workers).wantNamed(upgrade.CodeStorageDegraded, "Rook")
+		s.planReboot(workers).wantNamed(rollout.CodeStorageDegraded, "Rook")
 
 		const object = `{apiVersion: ceph.rook.io/v1, kind: CephCluster, namespace: rook-ceph, expression: 'status.phase == "Ready"'}`
 		s.configure("  poll: 100ms\n", "  poll: 100ms\n  checks: [{name: lenient, object: "+object+"}]\n")
 		plan := s.planReboot(workers)
-		plan.wantNone(upgrade.CodeStorageDegraded)
-		plan.wantNamed(upgrade.CodeCheckPassed, "lenient")
+		plan.wantNone(rollout.CodeStorageDegraded)
+		plan.wantNamed(rollout.CodeCheckPassed, "lenient")
 		if plan.status != exitDone {
 			t.Errorf("the plan has the status %d", plan.status)
 		}
@@ -200,7 +200,7 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 	site.test("nothing checks an unknown CSI driver", func(t *testing.T, s operatorSite) {
 		s.StartAttacher(t, standins.AttacherOptions{Clients: 1, Node: "node-02"})
 
-		s.planReboot(workers).wantNamed(upgrade.CodeNotVerified, standins.AttacherDriver)
+		s.planReboot(workers).wantNamed(rollout.CodeNotVerified, standins.AttacherDriver)
 	})
 
 	site.test("replicas share a node, and the others are full", func(t *testing.T, s operatorSite) {
@@ -210,8 +210,8 @@ func TestI12ThePlanKnowsWhatOperatorsWillDoInADrain(t *testing.T) {
 		s.AwaitReady(t, "full", 5)
 
 		plan := s.planReboot("node-02")
-		plan.wantNamed(upgrade.CodeDowntime, "full/crowded")
-		plan.wantUnnamed(upgrade.CodeDowntime, "full/spread")
+		plan.wantNamed(rollout.CodeDowntime, "full/crowded")
+		plan.wantUnnamed(rollout.CodeDowntime, "full/spread")
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/talos-provision/provision/e2e/internal/standins"
-	"github.com/talos-provision/provision/internal/testutil/kubeapps"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/e2e/support/kubeapps"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 )
 
 const unknownOperator = `{{crd "queues.example.test" "v1" "Broker" "Namespaced"}}
@@ -69,7 +69,7 @@ func (s operatorSite) breakAtReboot(namespace string) {
 func TestI27ARolloutStopsAtAReplacedPodThatDoesNotStartWhateverItsRestartPolicy(t *testing.T) {
 	t.Parallel()
 	site := newOperatorSite(t, 3, standins.Options{})
-	notReady := string(upgrade.VerdictWorkloads)
+	notReady := string(rollout.VerdictWorkloads)
 
 	// The VMs of the first node start on the others. Those of the second go to the first, which is empty and broken.
 	site.test("VMs", func(t *testing.T, s operatorSite) {
@@ -80,7 +80,7 @@ func TestI27ARolloutStopsAtAReplacedPodThatDoesNotStartWhateverItsRestartPolicy(
 		kubevirt := s.StartKubeVirt(t, 0, vms...)
 		s.breakAtReboot(standins.VMNamespace)
 
-		s.planReboot("node-[02-04]").wantNamed(upgrade.CodeDowntime, "a-of-node-02", "b-of-node-04")
+		s.planReboot("node-[02-04]").wantNamed(rollout.CodeDowntime, "a-of-node-02", "b-of-node-04")
 		s.reboot("node-[02-04]", "--verify-timeout", "20s").failure().says(t, exitFailed, notReady, "-of-node-0")
 		s.wantRebooted("node-02", "node-03")
 		if stopped := kubevirt.ShutDown(); slices.Contains(stopped, "a-of-node-04") || kubevirt.Running() < 2 {

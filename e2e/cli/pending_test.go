@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/health"
+	"github.com/talos-provision/provision/provisioner/status/health"
 )
 
 // wantPending checks the pending keys of `config diff`, each as "node path". They must not change its status.

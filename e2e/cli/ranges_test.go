@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/talos-provision/provision/provisioner/doctor"
+	"github.com/talos-provision/provision/provisioner/setup/doctor"
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
 

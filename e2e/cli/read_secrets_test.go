@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/internal/testutil/clitest"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 )
 
 func TestI25ACredentialThatACommandReadsStaysOutOfGit(t *testing.T) {

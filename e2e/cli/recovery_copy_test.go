@@ -10,7 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/testutil/clitest"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 )
 
 const plainBundle = "configs/prod/secrets.yaml"

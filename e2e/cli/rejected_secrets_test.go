@@ -15,9 +15,9 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 
+	"github.com/talos-provision/provision/cmd/provision/cli"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/cli"
 )
 
 // marked matches every secret of a markedSite, also in base64.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/job/install"
 )
 
 func TestStatusShowsNodesThatWereNotRunAndEachRemedyOnce(t *testing.T) {

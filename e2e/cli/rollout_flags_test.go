@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 func TestAFlagThatContinueWouldIgnoreIsRefused(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Clusters: oneAndOne})
-	run := upgrade.Run{ID: "run-1", Cluster: "prod", Software: upgrade.SoftwareReboot, Started: time.Now().UTC(), Stopped: "interrupted", Excluded: []string{"node-01"}}
+	run := rollout.Run{ID: "run-1", Cluster: "prod", Software: rollout.SoftwareReboot, Started: time.Now().UTC(), Stopped: "interrupted", Excluded: []string{"node-01"}}
 	s.withState(func(state *store.Store) error { return state.SaveUpgradeRun("prod", run) })
 	for _, withDaemon := range []bool{false, true} {
 		if withDaemon {

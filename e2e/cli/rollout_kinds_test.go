@@ -10,9 +10,9 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -32,15 +32,15 @@ func (s upgradeSite) withState(use func(*store.Store) error) {
 func TestI16ACommandNeitherContinuesNorAbandonsARolloutOfAnotherKind(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1, Workers: 1}}})
-	commands := map[upgrade.Software][]string{
-		upgrade.SoftwareTalos:      {"upgrade", "--to", after, "--no-drain"},
-		upgrade.SoftwareKubernetes: {"upgrade", "--kubernetes", "v1.36.3"},
-		upgrade.SoftwareReboot:     {"reboot", "--no-drain"},
-		upgrade.SoftwareConfig:     {"config", "apply", "--no-drain"},
+	commands := map[rollout.Software][]string{
+		rollout.SoftwareTalos:      {"upgrade", "--to", after, "--no-drain"},
+		rollout.SoftwareKubernetes: {"upgrade", "--kubernetes", "v1.36.3"},
+		rollout.SoftwareReboot:     {"reboot", "--no-drain"},
+		rollout.SoftwareConfig:     {"config", "apply", "--no-drain"},
 	}
 	site := []string{"--cluster", "prod", "--config", s.ConfigFile()}
 	for stored := range commands {
-		run := upgrade.Run{ID: "run-" + stored.String(), Cluster: "prod", Software: stored, Started: time.Now().UTC(), Stopped: "interrupted"}
+		run := rollout.Run{ID: "run-" + stored.String(), Cluster: "prod", Software: stored, Started: time.Now().UTC(), Stopped: "interrupted"}
 		past := store.Past{ID: run.ID, Cluster: "prod", Upgrade: true, Kind: string(stored), Started: run.Started, Outcome: store.PastStopped}
 		s.withState(func(state *store.Store) error { return state.SaveUpgradeRun("prod", run) })
 		s.withState(func(state *store.Store) error { return state.SavePast(past) })
@@ -53,7 +53,7 @@ func TestI16ACommandNeitherContinuesNorAbandonsARolloutOfAnotherKind(t *testing.
 			}
 		}
 		s.withState(func(state *store.Store) error {
-			var now upgrade.Run
+			var now rollout.Run
 			if _, err := state.UpgradeRun("prod", &now); err != nil {
 				return err
 			}
@@ -71,13 +71,13 @@ func TestI16ACommandNeitherContinuesNorAbandonsARolloutOfAnotherKind(t *testing.
 //
 //nolint:paralleltest // it extends the table of kinds
 func TestTheCommandsTakeANewKindOfRolloutFromItsRow(t *testing.T) {
-	known := rollout.Kinds
-	defer func() { rollout.Kinds = known }()
-	rollout.Kinds = append(slices.Clone(known), rollout.Kind{
+	known := kinds.Kinds
+	defer func() { kinds.Kinds = known }()
+	kinds.Kinds = append(slices.Clone(known), kinds.Kind{
 		Stored: "trim", Name: "trim", Command: "disks trim", Noun: "trim of disks", Title: "trim in {cluster}", Verb: "trim", Columns: []string{"TALOS"},
 	})
 	s := newUpgradeSite(t, fleet.Config{Clusters: []fleet.Cluster{{Name: "prod", ControlPlanes: 1}}})
-	run := upgrade.Run{ID: "run-1", Cluster: "prod", Software: "trim", Started: time.Now().UTC(), Stopped: "interrupted"}
+	run := rollout.Run{ID: "run-1", Cluster: "prod", Software: "trim", Started: time.Now().UTC(), Stopped: "interrupted"}
 	s.withState(func(state *store.Store) error { return state.SaveUpgradeRun("prod", run) })
 	s.withState(func(state *store.Store) error {
 		return state.SavePast(store.Past{ID: run.ID, Cluster: "prod", Upgrade: true, Kind: "trim"})
@@ -106,7 +106,7 @@ func TestI18ACommitExcludesANodeAndRevokesSingleNodeDuringARollout(t *testing.T)
 	d.until("the commit", func() bool { return d.generation() != planned })
 	writeFile(t, gate, "")
 	d.until("the control plane to be refused", func() bool {
-		return slices.ContainsFunc(d.upgrade().Obstacles, func(o web.Obstacle) bool { return o.Code == string(upgrade.CodeSingleNode) })
+		return slices.ContainsFunc(d.upgrade().Obstacles, func(o web.Obstacle) bool { return o.Code == string(rollout.CodeSingleNode) })
 	})
 	if diff := cmp.Diff(map[string]string{"node-01": before, "node-02": "v1.13.9", "node-03": before}, s.running()); diff != "" || len(s.cordoned()) > 0 {
 		t.Errorf("%q are cordoned; versions (-want +got):\n%s", s.cordoned(), diff)

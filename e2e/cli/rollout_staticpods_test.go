@@ -10,7 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 var threeControlPlanes = []fleet.Cluster{{Name: "prod", ControlPlanes: 3}}

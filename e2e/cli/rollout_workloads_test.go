@@ -13,10 +13,10 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/cluster/workloads"
-	"github.com/talos-provision/provision/internal/testutil/kubeapps"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/e2e/support/kubeapps"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -61,7 +61,7 @@ func TestI27AnUpgradeThatCrashesADaemonSetStopsAtItsCanaryUntilThatIsAccepted(t 
 	t.Parallel()
 	s, _ := newSiteWithApp(t, "DaemonSet", kubeapps.Crashing)
 	failed := s.command("--to", "v1.13.9", "--canary", "node-02", "--exclude", "node-01", "--verify-timeout", "30s", "--yes")
-	failed.says(t, exitFailed, string(upgrade.CodeDowntime), "default/single", string(upgrade.VerdictWorkloads), "default/storage", "CrashLoopBackOff")
+	failed.says(t, exitFailed, string(rollout.CodeDowntime), "default/single", string(rollout.VerdictWorkloads), "default/storage", "CrashLoopBackOff")
 	if diff := cmp.Diff(map[string]string{"node-01": before, "node-02": "v1.13.9", "node-03": before}, s.running()); diff != "" || s.cordoned() != nil {
 		t.Fatalf("%v are cordoned; versions (-want +got):\n%s", s.cordoned(), diff)
 	}
@@ -92,7 +92,7 @@ func TestI27AReinstallationThatBreaksAWorkloadSparesTheNextNodeAlsoAfterAKill(t 
 
 	edit(t, s.Fleet, "provision.yaml", "verifyTimeout: 2m", "verifyTimeout: 2s")
 	failed := s.provision(append(first, "--yes")...)
-	failed.says(t, exitFailed, string(upgrade.VerdictWorkloads), "default/storage")
+	failed.says(t, exitFailed, string(rollout.VerdictWorkloads), "default/storage")
 	s.runPrintedKubectl(failed, "describe")
 	edit(t, s.Fleet, "provision.yaml", "gateTimeout: 2m", "gateTimeout: 2s")
 	second := strings.Fields("--node node-03 --reinstall node-03 --yes")

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/doctor"
+	"github.com/talos-provision/provision/provisioner/setup/doctor"
 )
 
 // A person with any account on the host must not get control of the fleet with it.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/talos-provision/provision/cmd/provision/cli"
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/internal/cli"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // A user who gives --node means no other node. The test gives each command nodes that do not exist.

@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/internal/testutil/s3server"
+	"github.com/talos-provision/provision/e2e/support/s3server"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

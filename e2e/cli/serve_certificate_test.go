@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/doctor"
+	"github.com/talos-provision/provision/provisioner/setup/doctor"
 )
 
 func TestTheEndOfTheDaemonsOwnCertificateIsAnnounced(t *testing.T) {

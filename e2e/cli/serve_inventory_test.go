@@ -20,7 +20,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/testutil/gittest"
+	"github.com/talos-provision/provision/e2e/support/gittest"
 	"github.com/talos-provision/provision/inventory"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // The modes are those of Kubernetes' pkg/volume/volume_linux.go and pkg/volume/emptydir. fsGroup does not apply to a hostPath.

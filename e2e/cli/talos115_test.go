@@ -9,9 +9,9 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/internal/cluster/diagnosis"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 )
 
 // Talos 1.15 lists no etcd service before its bootstrap.
@@ -83,7 +83,7 @@ func TestTheStepsForANodeThatGetsNoTimeAfterItsUpgradeEndAtReady(t *testing.T) {
 	s := newRenderedSite(t, fleet.Config{Clusters: oneAndTwoWorkers, TalosVersion: "v1.13.9", Adjust: func(m *fleet.Machine) { m.Faults.NoNTS = true }}, "v1.35.0", "")
 	edit(t, s.Fleet, "nodes/prod/_defaults.yaml", "talosVersion: v1.13.9", "talosVersion: v1.14.1")
 
-	if codes := s.plannedCodes("--no-drain", "--running-kubernetes", "v1.35.0"); !slices.Contains(codes, upgrade.CodeConfigWarning) {
+	if codes := s.plannedCodes("--no-drain", "--running-kubernetes", "v1.35.0"); !slices.Contains(codes, rollout.CodeConfigWarning) {
 		t.Errorf("the plan does not mention NTS: %v", codes)
 	}
 

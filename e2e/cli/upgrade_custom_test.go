@@ -10,7 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 )
 
 // The user writes checks and hooks into provision.yaml. They apply to each node.
@@ -43,7 +43,7 @@ talosconfig:`, "LOG", log))
 		told += e.Node + " " + message + ": " + e.Error + "\n"
 	}
 	pull := " pulling factory.talos.dev/metal-installer/" + fleet.VanillaSchematic + ":" + after + " on node-[01-02]: \n"
-	if want := pull + "node-02 waiting: " + saw + ": \nnode-02 " + upgrade.ErrParked.Error() + ": " + saw + "\n"; told != want {
+	if want := pull + "node-02 waiting: " + saw + ": \nnode-02 " + rollout.ErrParked.Error() + ": " + saw + "\n"; told != want {
 		t.Errorf("events:\n%s\nwant:\n%s", told, want)
 	}
 	s.allRun(before)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // killDuringInstaller kills an upgrade while the installer of a machine runs. That goes on when resume is called.

@@ -20,7 +20,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/kubeapi"
-	"github.com/talos-provision/provision/internal/safety/guard"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
 // cordons watches the Node objects of a site and records which were cordoned.

@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // setSchematic gives every node a schematic.
@@ -23,10 +23,10 @@ func (s upgradeSite) setSchematic(text string) {
 }
 
 // refusals returns the findings that keep the plan of an upgrade from beginning.
-func (s upgradeSite) refusals() []upgrade.Finding {
+func (s upgradeSite) refusals() []rollout.Finding {
 	s.t.Helper()
 	r := s.command(slices.Concat(withoutKubernetes, []string{"--single-node", "--dry-run", "-o", "json"})...)
-	var plan upgrade.Plan
+	var plan rollout.Plan
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil {
 		s.t.Fatalf("%v: %+v", err, r)
 	}
@@ -34,10 +34,10 @@ func (s upgradeSite) refusals() []upgrade.Finding {
 }
 
 // wantFailure checks the verdict of the node that has failed last, and that its error quotes a cause.
-func wantFailure(t *testing.T, events []store.Event, verdict upgrade.Verdict, cause string) store.Event {
+func wantFailure(t *testing.T, events []store.Event, verdict rollout.Verdict, cause string) store.Event {
 	t.Helper()
 	for _, e := range slices.Backward(events) {
-		if e.State != string(upgrade.Failed) {
+		if e.State != string(rollout.Failed) {
 			continue
 		}
 		if e.Message != string(verdict) || !strings.Contains(e.Error, cause) {
@@ -103,7 +103,7 @@ func TestAFailedLegacyUpgradeQuotesTalosAndIsStagedNextTime(t *testing.T) {
 	t.Parallel()
 	s := faulty(t, func(m *fleet.Machine) { m.Faults.UnmountFails = true })
 	_, events := s.run("--api", "legacy", "--node", "node-02")
-	failure := wantFailure(t, events, upgrade.VerdictInstaller, "device or resource busy")
+	failure := wantFailure(t, events, rollout.VerdictInstaller, "device or resource busy")
 	s.runQuoted(failure.Hint, "resume", "--yes").says(t, exitDone)
 	if got := s.running()["node-02"]; got != after {
 		t.Errorf("it runs %s", got)
@@ -120,7 +120,7 @@ func TestAFailedUpgradeOfANodeThatIsNotReadyIsStagedToo(t *testing.T) {
 	s.awaitMachine("its Talos", func() bool { return strings.Contains(s.provision("cluster", "health").out, "is not Ready") })
 
 	_, events := s.run("--api", "legacy", "--node", "node-02")
-	failure := wantFailure(t, events, upgrade.VerdictInstaller, "device or resource busy")
+	failure := wantFailure(t, events, rollout.VerdictInstaller, "device or resource busy")
 
 	s.runQuoted(failure.Hint, "resume", "--yes").says(t, exitDone)
 	if got := s.running()["node-02"]; got != after {
@@ -132,7 +132,7 @@ func TestALegacyUpgradeQuotesItsInstaller(t *testing.T) {
 	t.Parallel()
 	s := faulty(t, func(m *fleet.Machine) { m.Faults.UpgradeExitCode = 1 })
 	_, events := s.run("--api", "legacy", "--node", "node-02")
-	wantFailure(t, events, upgrade.VerdictInstaller, "no space left on device")
+	wantFailure(t, events, rollout.VerdictInstaller, "no space left on device")
 }
 
 func TestAMistypedExtensionIsRefusedByThePlan(t *testing.T) {
@@ -170,7 +170,7 @@ func TestAFullBootPartitionIsCuredByThePrintedReinstallation(t *testing.T) {
 	s.allowInstalls()
 	edit(t, s.Fleet, "nodes/_defaults.yaml", before, after)
 	_, events := s.run("--node", "node-02")
-	failure := wantFailure(t, events, upgrade.VerdictInstaller, "no space left on device")
+	failure := wantFailure(t, events, rollout.VerdictInstaller, "no space left on device")
 	s.runQuoted(failure.Hint, "--reinstall", "--yes").says(t, exitDone)
 	boots := s.boots()
 	s.runQuoted(failure.Hint, "resume", "--yes").says(t, exitDone)
@@ -183,7 +183,7 @@ func TestABMCRescuesANodeWhoseShutdownHangs(t *testing.T) {
 	t.Parallel()
 	s := faulty(t, func(m *fleet.Machine) { m.Faults.ShutdownHangs = true })
 	_, events := s.run("--node", "node-02", "--reboot-timeout", "5s")
-	failure := wantFailure(t, events, upgrade.VerdictNeverRebooted, "")
+	failure := wantFailure(t, events, rollout.VerdictNeverRebooted, "")
 	if n := s.machine("node-02").BMC().PowerOns(); n != 0 {
 		t.Errorf("it was power cycled %d times without --bmc-rescue", n)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 )
 
 // A dry run says what would happen. It touches no node and no file.
@@ -23,7 +23,7 @@ func TestUpgradeDryRunTouchesNothing(t *testing.T) {
 	s.command(args...).says(t, exitDone, "ORDER", "node-04", "worker", "v1.13.4", after, "metal-installer/37656798…:"+after, "lifecycle", "etcd leader",
 		"prod to Talos "+after+": 4 to upgrade, 0 to resume, 0 done, 0 held, 0 excluded")
 	r := s.command(slices.Concat(args, []string{"-o", "json"})...)
-	var plan upgrade.Plan
+	var plan rollout.Plan
 	if err := json.Unmarshal([]byte(r.out), &plan); err != nil {
 		t.Fatal(err)
 	}
@@ -99,12 +99,12 @@ func TestUpgradeOrdersByCanaryShareAndChassis(t *testing.T) {
 	} {
 		r := s.command(slices.Concat(withoutKubernetes, []string{"--single-node", "--to", after, "--dry-run", "-o", "json"}, tt.args)...)
 		r.says(t, exitDone)
-		var plan upgrade.Plan
+		var plan rollout.Plan
 		if err := json.Unmarshal([]byte(r.out), &plan); err != nil {
 			t.Fatal(err)
 		}
 		var got [][]string
-		slices.SortStableFunc(plan.Nodes, func(a, b upgrade.PlanNode) int { return a.Position - b.Position })
+		slices.SortStableFunc(plan.Nodes, func(a, b rollout.PlanNode) int { return a.Position - b.Position })
 		for _, n := range plan.Nodes {
 			switch {
 			case n.Batch == 0:

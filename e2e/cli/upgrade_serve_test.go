@@ -10,7 +10,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -107,7 +107,7 @@ func TestAnUnfinishedUpgradeIsAbandonedThroughTheDaemon(t *testing.T) {
 	}
 	r := s.command("--abandon", "-o", "json")
 	r.says(t, exitDone)
-	var left upgrade.Result
+	var left rollout.Result
 	if err := unmarshalStrict([]byte(r.out), &left); err != nil || len(left.Nodes) != 1 || left.Nodes[0].Host == "" || left.Target.String() != after {
 		t.Errorf("the abandoned upgrade is %+v, error %v; want the whole record of one node", left, err)
 	}

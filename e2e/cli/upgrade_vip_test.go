@@ -9,19 +9,19 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 )
 
 func TestTheHolderOfTheVIPGetsItsAPIServerLastAndHandsTheVIPOverFirst(t *testing.T) {
 	t.Parallel()
 	s := newUpgradeSite(t, fleet.Config{Kubernetes: true, VIP: true, TalosVersion: "v1.13.9", Clusters: threeControlPlanes})
 	holder := s.Clusters()[0].VIPHolder
-	var plan upgrade.Plan
+	var plan rollout.Plan
 	if err := json.Unmarshal([]byte(s.command("--kubernetes", "v1.36.3", "--dry-run", "-o", "json").out), &plan); err != nil {
 		t.Fatal(err)
 	}
-	notes := slices.DeleteFunc(plan.All(), func(f upgrade.Finding) bool { return f.Code != upgrade.CodeVIPMoves })
-	if len(notes) != 1 || notes[0].Node != holder || notes[0].Blocks != upgrade.ScopeNote {
+	notes := slices.DeleteFunc(plan.All(), func(f rollout.Finding) bool { return f.Code != rollout.CodeVIPMoves })
+	if len(notes) != 1 || notes[0].Node != holder || notes[0].Blocks != rollout.ScopeNote {
 		t.Errorf("%s holds the VIP, and the plan has these findings about it: %v", holder, notes)
 	}
 	r := s.command("--kubernetes", "v1.36.3", "--yes", "-o", "json")

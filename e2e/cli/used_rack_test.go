@@ -18,7 +18,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // usedRack has the nine machines of fleet.Machine.MakeUsed, and remembers which of their devices were zeroed.

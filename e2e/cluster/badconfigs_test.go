@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 )
 
 const applyConfigs = "sudo provision config apply --cluster prod"
@@ -166,7 +166,7 @@ func killedInATrial(t *testing.T, l *taloslab.Lab, c *taloslab.Cluster) {
 	tries := fmt.Sprintf("talosctl --talosconfig %s -n %s get machineconfig v1alpha1 -o yaml | grep -q no-such-flag", c.Talosconfig, worker.Address)
 	enter(l, "sudo sh -c 'setsid provision config apply --cluster prod --yes --try-timeout 3m >apply.log 2>&1 & echo $! >apply.pid'; "+
 		"until "+tries+"; do sleep 0.2; done; sudo kill -9 $(cat apply.pid)")
-	if out := shell(l, applyConfigs+" --continue --yes -o json --try-timeout 45s --verify-timeout 1m; test $? = 1"); !strings.Contains(out, `"`+string(upgrade.VerdictUndone)+`"`) {
+	if out := shell(l, applyConfigs+" --continue --yes -o json --try-timeout 45s --verify-timeout 1m; test $? = 1"); !strings.Contains(out, `"`+string(rollout.VerdictUndone)+`"`) {
 		t.Errorf("the worker must be waited for until its timer has ended: %s", out)
 	}
 	enter(l, "! "+tries)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/internal/cluster/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 )
 
 // jumboFrames are too large for the lab's bridge.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/internal/cluster/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 )
 
 // The sysctl is of the network, so it is the node's own, and the kernel really takes it.

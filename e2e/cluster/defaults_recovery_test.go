@@ -12,7 +12,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/internal/lab"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/internal/testutil/clitest"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 )
 
 func TestI31TheReadmesClusterOfRealTalosSurvivesTheLossOfEtcdAndOfItsIgnoredFiles(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/testutil/clitest"
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/e2e/support/clitest"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 func TestMain(m *testing.M) { os.Exit(clitest.RunWithOwnStateHome(m)) }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/internal/config/patches"
+	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
 // migratedRecipes can run together in containers. Of the others, mounts and oidc keep a whole section in v1alpha1,

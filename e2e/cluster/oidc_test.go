@@ -17,7 +17,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/internal/config/patches"
+	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
 const oidcPatch = "configs/prod/controlplane/oidc.yaml"

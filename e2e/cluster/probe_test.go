@@ -12,7 +12,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/client"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // probeTimeout is long, so that a busy host does not look like an outage.

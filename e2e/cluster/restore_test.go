@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/minio/minio-go/v7"
+	minio "github.com/minio/minio-go/v7"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/internal/testutil/s3server"
+	"github.com/talos-provision/provision/e2e/support/s3server"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // logTurn shows where the time of a node's turn goes: its events and those of the whole cluster, each with the

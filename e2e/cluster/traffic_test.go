@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/internal/cluster/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 )
 
 const (

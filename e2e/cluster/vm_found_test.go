@@ -7,7 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 func TestAVirtualMachineThatIsOffKeepsItsTalosWhenTheStateIsLost(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/internal/lab"
 	"github.com/talos-provision/provision/e2e/internal/taloslab"
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // A boot under TCG takes minutes, so one machine goes through all steps, each from where the last has left it.

@@ -17,7 +17,7 @@ import (
 	"github.com/talos-provision/provision/e2e/internal/undertest"
 	"github.com/talos-provision/provision/e2e/loopback"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/store/storetest"
+	"github.com/talos-provision/provision/e2e/support/storetest"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/provisioner/store/storetest"
+	"github.com/talos-provision/provision/e2e/support/storetest"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/firmware"
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/internal/testutil/stopwatch"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/e2e/support/stopwatch"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

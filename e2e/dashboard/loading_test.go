@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
 

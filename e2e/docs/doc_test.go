@@ -1,6 +1,6 @@
 // Package docs proves that the commands in the documentation work. Every command of a block is
 // executed in an environment for its page, or proven in another way that a table of rules names.
-// The tests of internal/cli parse every command line, and load the snippets.
+// The tests of cmd/provision/cli parse every command line, and load the snippets.
 package docs
 
 import (
@@ -15,7 +15,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/internal/shown"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/testutil/userdocs"
+	"github.com/talos-provision/provision/e2e/support/userdocs"
 )
 
 // root is the path from this package to the repository.

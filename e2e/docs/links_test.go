@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/testutil/userdocs"
+	"github.com/talos-provision/provision/e2e/support/userdocs"
 )
 
 // productFiles returns the text of the binary's Go files and HTML templates by path.

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/testutil/userdocs"
+	"github.com/talos-provision/provision/e2e/support/userdocs"
 )
 
 // way is how a command is proven.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/testutil/userdocs"
+	"github.com/talos-provision/provision/e2e/support/userdocs"
 )
 
 // proofs has the tests behind each claim of docs/reference/security.md, by the bold words that begin the claim.

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // maxRetryAfter limits the time of one Retry-After.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // paced reads at most rate bytes a second, like a machine behind a slow link. The server notices it

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/testutil/stopwatch"
+	"github.com/talos-provision/provision/e2e/support/stopwatch"
 )
 
 func TestDelaysAreReadAndWritten(t *testing.T) {

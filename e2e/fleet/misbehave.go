@@ -10,7 +10,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/firmware"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 const otherPassword = "nobody-knows-this" //nolint:gosec // for emulated BMCs that must refuse the fleet's password

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // PausePOST keeps the machine in its self-test, on every boot, until resume is called. A test that

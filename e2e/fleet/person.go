@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc/redfishtest"
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // BootByHand is a person who switches the machine on, or off and on, and chooses the network in its boot menu.

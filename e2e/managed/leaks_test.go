@@ -15,8 +15,8 @@ import (
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/internal/lab"
 	"github.com/talos-provision/provision/e2e/internal/leaks"
-	"github.com/talos-provision/provision/internal/testutil/userdocs"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/e2e/support/userdocs"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // marker is in every secret that the test chooses. Those that the product generates are read from its bundle.

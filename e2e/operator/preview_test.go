@@ -3,7 +3,7 @@ package operator_test
 import (
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"github.com/talos-provision/provision/e2e/internal/undertest"
-	"github.com/talos-provision/provision/internal/testutil/clitest"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/loopback"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/e2e/talosnode"
-	"github.com/talos-provision/provision/internal/testutil/clitest"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

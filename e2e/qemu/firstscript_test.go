@@ -11,8 +11,8 @@ import (
 
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/qemu/image"
-	"github.com/talos-provision/provision/pxe/bootfile"
 	"github.com/talos-provision/provision/pxe/httpboot"
+	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
 )
 
 // The iPXE for arm64 drives all ports. Each is in one of QEMU's own networks with DHCP, and only the

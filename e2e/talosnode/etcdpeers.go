@@ -5,7 +5,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // serve starts or stops the peer's member of etcd. A member that starts needs new connections.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // Firewall stands between a node's API and all clients. It is passed from one Node of a machine to

@@ -13,8 +13,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/extensions"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
+	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory/schematic"
-	"github.com/talos-provision/provision/provisioner/clock"
 )
 
 // customization returns what the Image Factory has built into the images of a schematic.

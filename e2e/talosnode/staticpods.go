@@ -11,7 +11,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // UnknownFlagPrefix begins the names of the flags that an emulated static pod, etcd or kubelet does not know,

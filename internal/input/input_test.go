@@ -16,7 +16,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/testutil/inputtest"
+	"github.com/talos-provision/provision/e2e/support/inputtest"
 )
 
 var kinds = map[string]Kind{

@@ -3,7 +3,7 @@ package input
 import (
 	"fmt"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // The YAML libraries have no useful limits: they expand aliases, recurse, and compare each key with all others. Talos' also

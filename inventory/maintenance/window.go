@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/setting"
+	"github.com/talos-provision/provision/internal/input/setting"
 )
 
 // Window is a recurring time in which upgrades may begin with a node.

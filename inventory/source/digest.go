@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/platform"
+	"github.com/talos-provision/provision/internal/system/platform"
 	"github.com/talos-provision/provision/inventory"
 )
 

@@ -24,7 +24,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/testutil/stopwatch"
+	"github.com/talos-provision/provision/e2e/support/stopwatch"
 	"github.com/talos-provision/provision/inventory/source"
 )
 

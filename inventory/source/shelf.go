@@ -14,7 +14,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/util/owner"
+	"github.com/talos-provision/provision/internal/system/owner"
 )
 
 // shelf is the folder with the checked-out generations:

@@ -21,7 +21,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/object"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/talos-provision/provision/internal/testutil/gittest"
+	"github.com/talos-provision/provision/e2e/support/gittest"
 	"github.com/talos-provision/provision/inventory/source"
 )
 

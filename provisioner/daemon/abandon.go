@@ -5,10 +5,10 @@ import (
 	"context"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -67,7 +67,7 @@ func (d *Daemon) giveUpOrder(ctx context.Context, cluster string, j record.OpenJ
 	if err := d.open.closeJobs(cluster, func(other record.OpenJob) bool { return other.Run == j.Run }); err != nil {
 		return err
 	}
-	d.events.announce(cluster, j.Run, lifecycle.Held, rollout.NameJob(j.Kind, j.Run, j.Nodes)+" was given up by "+cmp.Or(web.Caller(ctx), "an operator"), nil)
+	d.events.announce(cluster, j.Run, lifecycle.Held, kinds.NameJob(j.Kind, j.Run, j.Nodes)+" was given up by "+cmp.Or(web.Caller(ctx), "an operator"), nil)
 	d.comparisons.compareSoon(cluster)
 	return nil
 }

@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/talos-provision/provision/internal/util/dialonce"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -76,7 +76,7 @@ func errRefusedSince(refusals []web.Obstacle) error {
 }
 
 func busyObstacle(busy *web.Error) web.Obstacle {
-	return web.Obstacle{Code: string(upgrade.CodeBusy), Text: busy.Message, Hint: busy.Hint}
+	return web.Obstacle{Code: string(rollout.CodeBusy), Text: busy.Message, Hint: busy.Hint}
 }
 
 // preview plans an operation for an operator. busy is the answer that submit would give because of another job, or nil.

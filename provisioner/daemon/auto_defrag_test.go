@@ -6,13 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/verdict"
-	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -42,21 +42,21 @@ type defragOf struct {
 }
 
 // Plan lets the real planner keep the survey, from which a plan knows who is fragmented.
-func (u defragOf) Plan(context.Context) (upgrade.Plan, error) {
+func (u defragOf) Plan(context.Context) (rollout.Plan, error) {
 	u.h.mu.Lock()
 	defer u.h.mu.Unlock()
-	m := upgrade.Machine{}
-	m.Name, m.Running.Role, m.Running.EtcdQuota = "node-1", upgrade.ControlPlane, etcdQuota
-	s := upgrade.Survey{Machines: []upgrade.Machine{m}}
+	m := rollout.Machine{}
+	m.Name, m.Running.Role, m.Running.EtcdQuota = "node-1", rollout.ControlPlane, etcdQuota
+	s := rollout.Survey{Machines: []rollout.Machine{m}}
 	s.Etcd.Status = map[string]verdict.EtcdStatus{m.Name: {MemberStatus: talos.MemberStatus{DBSize: 1<<20 + u.host.unused, DBInUse: 1 << 20}}}
-	plan := upgrade.MakePlan(upgrade.Options{Cluster: u.r.Cluster, Software: upgrade.SoftwareDefrag}, s)
+	plan := rollout.MakePlan(rollout.Options{Cluster: u.r.Cluster, Software: rollout.SoftwareDefrag}, s)
 	version, err := release.ParseVersion(good)
 	plan.Opens, plan.Findings = u.h.opens, nil
-	plan.Nodes = []upgrade.PlanNode{{Node: m.Name, Action: upgrade.ActionUpgrade, Version: version}}
+	plan.Nodes = []rollout.PlanNode{{Node: m.Name, Action: rollout.ActionUpgrade, Version: version}}
 	return plan, err
 }
 
-func (u defragOf) Compare(ctx context.Context) (upgrade.Plan, error) { return u.Plan(ctx) }
+func (u defragOf) Compare(ctx context.Context) (rollout.Plan, error) { return u.Plan(ctx) }
 
 // fragmentedSite starts a daemon that may only defragment, on a cluster whose Talos is out of date too.
 func fragmentedSite(t *testing.T, enabled bool, unused int64, opens time.Time) (*site, *defragmenting) {

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/cluster/backlog"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/machines"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/machines"
+	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/provisioner/status/backlog"
 )
 
 // The store keeps a mark for each machine, under its ID, so that a machine with a new name is not a new

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/backlog"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
-	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/machines"
+	"github.com/talos-provision/provision/provisioner/status/backlog"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -159,7 +159,7 @@ func (q *rolloutQueue) retryIfCleared(c web.Comparison) {
 	defer q.mu.Unlock()
 
 	r := q.requested[c.Cluster]
-	if r == nil || len(r.obstacles) == 0 || r.obstacles[0].Code == rollout.CodeImageNotFound { // only a pull finds that
+	if r == nil || len(r.obstacles) == 0 || r.obstacles[0].Code == kinds.CodeImageNotFound { // only a pull finds that
 		return
 	}
 

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/machines"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/machines"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 func awaitAttempt(t *testing.T, state *store.Store, name string) {

@@ -1,6 +1,6 @@
 package daemon
 
-import "github.com/talos-provision/provision/internal/cluster/record"
+import "github.com/talos-provision/provision/provisioner/state/record"
 
 // syncClusters follows the renames of a new generation, before any work looks for its cluster by name (I22).
 func (d *Daemon) syncClusters(l *leading) {

@@ -8,32 +8,32 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/dialonce"
-	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/internal/memo/dialonce"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // difference returns the plan that shows whether a request has work to do.
-func (rc *reconciler) difference(ctx context.Context, g source.Generation, r web.UpgradeRequest) (upgrade.Plan, error) {
+func (rc *reconciler) difference(ctx context.Context, g source.Generation, r web.UpgradeRequest) (rollout.Plan, error) {
 	return rc.differenceThen(ctx, g, r, func(context.Context, Upgrade) {})
 }
 
 // differenceThen is difference, and calls then if the plan has running nodes.
-func (rc *reconciler) differenceThen(ctx context.Context, g source.Generation, r web.UpgradeRequest, then func(context.Context, Upgrade)) (upgrade.Plan, error) {
+func (rc *reconciler) differenceThen(ctx context.Context, g source.Generation, r web.UpgradeRequest, then func(context.Context, Upgrade)) (rollout.Plan, error) {
 	l, err := rc.leadership.leader()
 	if err != nil {
-		return upgrade.Plan{}, err
+		return rollout.Plan{}, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	u, err := rc.rollouts.newUpgrade(ctx, l, r, g)
 	if err != nil {
-		return upgrade.Plan{}, err
+		return rollout.Plan{}, err
 	}
 	plan, err := u.Compare(ctx)
 	if len(plan.Nodes) > 0 {
@@ -58,7 +58,7 @@ func (d *Daemon) Compare(ctx context.Context, name string) (web.Comparison, erro
 // candidate is a request with its plan, or with the reason why it has none.
 type candidate struct {
 	request web.UpgradeRequest
-	plan    upgrade.Plan
+	plan    rollout.Plan
 	err     error
 }
 
@@ -112,13 +112,13 @@ func runningNodes(candidates []candidate) []web.RunningNode {
 	byName, partial := map[string]web.RunningNode{}, map[string]bool{}
 	for _, c := range candidates {
 		for _, n := range c.plan.Nodes {
-			partial[n.Node] = partial[n.Node] || len(cluster.Uncompared(upgrade.Plan{Nodes: []upgrade.PlanNode{n}})) > 0
+			partial[n.Node] = partial[n.Node] || len(cluster.Uncompared(rollout.Plan{Nodes: []rollout.PlanNode{n}})) > 0
 			if n.Version == (release.Version{}) {
 				continue
 			}
 			running := byName[n.Node]
 			running.Node, running.Role = n.Node, cmp.Or(running.Role, n.Role)
-			if rollout.Of(c.plan.Software).Version == rollout.KubernetesVersion {
+			if kinds.Of(c.plan.Software).Version == kinds.KubernetesVersion {
 				running.KubernetesVersion = n.Version.String()
 			} else {
 				running.TalosVersion = n.Version.String()

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -116,7 +116,7 @@ func (cc *comparisonCache) countAllChanges() (sum int) {
 	return sum
 }
 
-func (cc *comparisonCache) isBlockedBy(cluster string, code upgrade.Code) bool {
+func (cc *comparisonCache) isBlockedBy(cluster string, code rollout.Code) bool {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
 	return slices.ContainsFunc(cc.newest[cluster].Rollouts, func(r web.Rollout) bool {

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/condition"
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/rotate"
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/job/rotate"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/status/condition"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

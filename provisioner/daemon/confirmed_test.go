@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -22,8 +22,8 @@ func waitingSite(t *testing.T) *site {
 	s.h.set(func() {
 		s.h.held, s.h.opens = "node-2", time.Now().Add(time.Minute)
 		s.h.run = func(context.Context) error { // as the loop, it stores no run before the first node
-			must(t, s.h.state.SaveUpgradeRun("demo", upgrade.Run{ID: "U0", Finished: time.Now()}))
-			return upgrade.ErrClosed
+			must(t, s.h.state.SaveUpgradeRun("demo", rollout.Run{ID: "U0", Finished: time.Now()}))
+			return rollout.ErrClosed
 		}
 	})
 	s.Apply(versions("g2", bad, bad))
@@ -62,7 +62,7 @@ func TestASuspensionIsToldAgainAfterAnUpgradeThatHasWaited(t *testing.T) {
 			last = e
 			return true
 		}))
-		if !strings.Contains(last.Error, rollout.ResumeCommand("demo")) {
+		if !strings.Contains(last.Error, kinds.ResumeCommand("demo")) {
 			t.Errorf("the last event is %+v", last)
 		}
 	})

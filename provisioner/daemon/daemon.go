@@ -13,13 +13,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -53,7 +53,7 @@ func (s Settings) allows(r web.UpgradeRequest) bool {
 	switch kind, _ := r.Kind(); {
 	case r.Defrag:
 		return s.AutoDefrag
-	case rollout.Of(kind).Configures:
+	case kinds.Of(kind).Configures:
 		return s.AutoConfigure
 	}
 	return s.AutoUpgrade
@@ -61,7 +61,7 @@ func (s Settings) allows(r web.UpgradeRequest) bool {
 
 // starts reports whether the daemon begins a rollout of a comparison by itself.
 func (s Settings) starts(r web.Rollout) bool {
-	return !r.Untested && s.allows(web.UpgradeRequest{Config: rollout.Of(r.Kind).Configures})
+	return !r.Untested && s.allows(web.UpgradeRequest{Config: kinds.Of(r.Kind).Configures})
 }
 
 // liveSettings has the Settings that are in use.

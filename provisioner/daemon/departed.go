@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // endDeparted returns the unfinished runs of this site that are left, and that nothing works on.

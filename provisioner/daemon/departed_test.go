@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 func TestACommitThatDeletesItsNodeEndsAStoppedRun(t *testing.T) {

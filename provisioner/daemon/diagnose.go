@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/probe"
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/status/probe"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -4,10 +4,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/clusters"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/clusters"
 )
 
 // environment is what all parts of a daemon share. It does not change once the daemon runs.

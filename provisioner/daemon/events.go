@@ -5,10 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/fault"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/pace"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/internal/fault"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/pace"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // eventPoll is the time between two searches for events of other controllers in the store.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/controllers"
+	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/provisioner/daemon/controllers"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

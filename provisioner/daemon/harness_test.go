@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/internal/backup"
-	"github.com/talos-provision/provision/internal/cluster/controllers"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/daemon/controllers"
+	"github.com/talos-provision/provision/provisioner/job/backup"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
 	"github.com/talos-provision/provision/provisioner/web"
 )

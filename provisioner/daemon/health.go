@@ -9,8 +9,8 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -89,7 +89,7 @@ func (d *Daemon) Health(context.Context) []web.Check {
 	checks := []web.Check{site, state, inventory}
 	blocked := d.queue.blockedUpgrades()
 	for _, name := range slices.Sorted(maps.Keys(blocked)) {
-		checks = append(checks, web.Check{Name: rollout.NameWaitingCheck(name), OK: true, Warns: true, What: "the rollout of " + name + " is waiting for " + blocked[name]})
+		checks = append(checks, web.Check{Name: kinds.NameWaitingCheck(name), OK: true, Warns: true, What: "the rollout of " + name + " is waiting for " + blocked[name]})
 	}
 	if leads && d.opts.Checks != nil {
 		checks = append(checks, d.opts.Checks()...)

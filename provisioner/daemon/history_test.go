@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -85,17 +85,17 @@ func TestAnUpgradeIsInTheHistoryAsItEnded(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		err    error
-		states []upgrade.State
+		states []rollout.State
 		want   string
 	}{
-		{nil, []upgrade.State{upgrade.Upgraded}, store.PastDone},
-		{upgrade.ErrFailed, []upgrade.State{upgrade.Upgraded, upgrade.Failed}, store.PastFailed},
+		{nil, []rollout.State{rollout.Upgraded}, store.PastDone},
+		{rollout.ErrFailed, []rollout.State{rollout.Upgraded, rollout.Failed}, store.PastFailed},
 		{fmt.Errorf("upgrade demo: %w", context.Canceled), nil, store.PastStopped},
 	} {
 		var p store.Past
-		stored := storedRollout{records: map[string]upgrade.Record{}}
+		stored := storedRollout{records: map[string]rollout.Record{}}
 		for i, s := range c.states {
-			stored.records[fmt.Sprint("node-", i)] = upgrade.Record{State: s}
+			stored.records[fmt.Sprint("node-", i)] = rollout.Record{State: s}
 		}
 		stored.summarize(&p)
 		if p, _ = withOutcome(p, c.err); p.Outcome != c.want || p.Failed != max(0, len(c.states)-1) {

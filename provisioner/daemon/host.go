@@ -3,15 +3,15 @@ package daemon
 import (
 	"context"
 
-	"github.com/talos-provision/provision/internal/backup"
-	"github.com/talos-provision/provision/internal/cluster/controllers"
-	"github.com/talos-provision/provision/internal/cluster/probe"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/daemon/controllers"
+	"github.com/talos-provision/provision/provisioner/job/backup"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/provisioner/status/probe"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -80,26 +80,26 @@ type Services interface {
 type Upgrade interface {
 	// Follow makes it ask the newest inventory before each node.
 	Follow(newest func() source.Generation, always bool)
-	Plan(ctx context.Context) (upgrade.Plan, error)
+	Plan(ctx context.Context) (rollout.Plan, error)
 	// KeepApproval makes Run continue without approving what the plan adds. It must be called after Plan.
 	KeepApproval()
 	// Run executes a plan that Plan returned. The process may be killed at any moment.
-	Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, error)
+	Run(ctx context.Context, plan rollout.Plan) (rollout.Result, error)
 	// RunID returns the ID of the upgrade. After Plan it is the ID of the upgrade that is continued, if
 	// there is one.
 	RunID() string
 
 	// Compare shows what differs, at less cost than Plan.
-	Compare(ctx context.Context) (upgrade.Plan, error)
+	Compare(ctx context.Context) (rollout.Plan, error)
 	// Unmanaged returns the members of the cluster that have no file. It must be called after Compare.
 	Unmanaged(ctx context.Context) ([]web.UnmanagedMember, error)
 
 	// Abandon ends the unfinished upgrade of the cluster.
-	Abandon(ctx context.Context) (upgrade.Result, error)
+	Abandon(ctx context.Context) (rollout.Result, error)
 	// Withdraw ends a rollout that the inventory no longer asks for.
-	Withdraw(ctx context.Context, id string) (upgrade.Result, error)
+	Withdraw(ctx context.Context, id string) (rollout.Result, error)
 	// Uncordon returns the healthy nodes to service that the last rollout has left behind, or with all that any job has.
-	Uncordon(ctx context.Context, all bool) (upgrade.Result, error)
+	Uncordon(ctx context.Context, all bool) (rollout.Result, error)
 	// EndRemovalHooks runs the steps "after" that an interrupted removal owes.
 	EndRemovalHooks(ctx context.Context) error
 }

@@ -6,11 +6,11 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/live"
-	"github.com/talos-provision/provision/internal/safety/guard"
-	"github.com/talos-provision/provision/internal/util/fault"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/internal/fault"
+	"github.com/talos-provision/provision/provisioner/job/live"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -131,7 +131,7 @@ func (jr *jobRunner) closeFulfilled(ctx context.Context, l *leading, j *job) {
 func (jr *jobRunner) conclude(ctx context.Context, j *job, err error) {
 	defer close(j.ended)
 	// The suspension after a failure also cancels the automatic job that has failed.
-	past, cause, interrupted := j.past, err, err != nil && ctx.Err() != nil && !errors.Is(err, upgrade.ErrFailed)
+	past, cause, interrupted := j.past, err, err != nil && ctx.Err() != nil && !errors.Is(err, rollout.ErrFailed)
 	if interrupted {
 		cause = errors.Join(ctx.Err(), err) // the error of a gRPC call does not wrap that of its context
 	}
@@ -194,13 +194,13 @@ var outcomes = []struct {
 	outcome, past string
 }{
 	{context.Canceled, "", store.PastStopped}, // it was interrupted, and can be continued
-	{upgrade.ErrClosed, web.UpgradeRefused, store.PastStopped},
-	{upgrade.ErrWithdrawn, web.UpgradeRefused, store.PastStopped},
-	{upgrade.ErrUnfinished, web.UpgradeRefused, store.PastFailed},
+	{rollout.ErrClosed, web.UpgradeRefused, store.PastStopped},
+	{rollout.ErrWithdrawn, web.UpgradeRefused, store.PastStopped},
+	{rollout.ErrUnfinished, web.UpgradeRefused, store.PastFailed},
 	{guard.ErrLocked, web.UpgradeRefused, store.PastFailed},
-	{upgrade.ErrParked, web.UpgradeRefused, store.PastFailed},
-	{upgrade.ErrFailed, web.UpgradeFailed, store.PastFailed},
-	{upgrade.ErrHeld, web.UpgradeRefused, store.PastFailed},
+	{rollout.ErrParked, web.UpgradeRefused, store.PastFailed},
+	{rollout.ErrFailed, web.UpgradeFailed, store.PastFailed},
+	{rollout.ErrHeld, web.UpgradeRefused, store.PastFailed},
 }
 
 // withOutcome decides how a job has ended.
@@ -223,7 +223,7 @@ func withOutcome(p store.Past, err error) (past store.Past, outcome string) {
 	if err != nil && p.Outcome == store.PastFailed {
 		p.Error = err.Error()
 	}
-	if p.Failed > 0 && errors.Is(err, upgrade.ErrWithdrawn) { // it has ended for good, and its error is still that of the node
+	if p.Failed > 0 && errors.Is(err, rollout.ErrWithdrawn) { // it has ended for good, and its error is still that of the node
 		p.Outcome = store.PastFailed
 	}
 	return p, outcome

@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // campaign leads the site whenever it can, until ctx ends.

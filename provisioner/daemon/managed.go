@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/controllers"
-	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/daemon/controllers"
+	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
 )
 

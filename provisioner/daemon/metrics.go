@@ -5,10 +5,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // metrics collects all values when Prometheus asks for them.
@@ -77,7 +77,7 @@ func (m metrics) Collect(to chan<- prometheus.Metric) {
 	}
 	jobs := map[[2]string]int{}
 	for _, j := range activeJobsOf[operation](m.d.jobs) {
-		kind := rollout.Of(j.past.Kind).Name
+		kind := kinds.Of(j.past.Kind).Name
 		if is[*installOp](j.job) {
 			kind = "install"
 		}

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/commandline"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/safety/approval"
-	"github.com/talos-provision/provision/internal/util/wording"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -28,7 +28,7 @@ type earlierState struct {
 }
 
 // readInherited leaves out a rollout and a restore that have begun, which their engines have.
-func (oj *openJobs) readInherited(cluster string, c record.Cluster, rollout upgrade.Run) ([]record.OpenJob, error) {
+func (oj *openJobs) readInherited(cluster string, c record.Cluster, rollout rollout.Run) ([]record.OpenJob, error) {
 	history, err := oj.opts.Store.History(cluster)
 	if err != nil {
 		return nil, err
@@ -63,8 +63,8 @@ func (oj *openJobs) readInherited(cluster string, c record.Cluster, rollout upgr
 	return []record.OpenJob{entry}, nil
 }
 
-func (s earlierState) findRolloutOrWipe(cluster string, begun upgrade.Run) (entry record.OpenJob, found bool) {
-	kind, job, started := rollout.Of(s.newest.Kind), s.record.Job, s.record.Started
+func (s earlierState) findRolloutOrWipe(cluster string, begun rollout.Run) (entry record.OpenJob, found bool) {
+	kind, job, started := kinds.Of(s.newest.Kind), s.record.Job, s.record.Started
 	entry = record.OpenJob{Run: s.newest.ID, Kind: kind.Name}
 	switch {
 	case kind.OneNode && job != nil && job.Run == entry.Run:

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -33,7 +33,7 @@ type ending struct {
 	err         error
 	interrupted bool
 	// rollout is the newest that has reached a node of the cluster.
-	rollout upgrade.Run
+	rollout rollout.Run
 }
 
 // openJob is the first write of every job.
@@ -52,7 +52,7 @@ func (oj *openJobs) openJob(j *job) error {
 	if j.passive || continuesItself {
 		return oj.storeProgress(j.past.Cluster) // the job may overwrite the records that show it
 	}
-	return oj.updateList(j.past.Cluster, func(c *record.Cluster, _ upgrade.Run) {
+	return oj.updateList(j.past.Cluster, func(c *record.Cluster, _ rollout.Run) {
 		if ordered || entry.IsRollout() {
 			entry = replaceOrders(c, entry)
 		}
@@ -100,7 +100,7 @@ func (oj *openJobs) settleJob(j *job, end ending) {
 	if !isListed || j.refused {
 		return
 	}
-	err := oj.updateList(j.past.Cluster, func(c *record.Cluster, rollout upgrade.Run) {
+	err := oj.updateList(j.past.Cluster, func(c *record.Cluster, rollout rollout.Run) {
 		end.rollout = rollout
 		op.settleOrders(c, end)
 	})
@@ -127,12 +127,12 @@ func (oj *openJobs) closeJobs(cluster string, ends func(record.OpenJob) bool) er
 			return err
 		}
 	}
-	return oj.updateList(cluster, func(c *record.Cluster, _ upgrade.Run) { c.CloseJobs(ends) })
+	return oj.updateList(cluster, func(c *record.Cluster, _ rollout.Run) { c.CloseJobs(ends) })
 }
 
 // overtakeJobs is called when an operator suspends a cluster. It leaves the rollouts to `resume`, because they wipe nothing.
 func (oj *openJobs) overtakeJobs(cluster string) error {
-	return oj.updateList(cluster, func(c *record.Cluster, _ upgrade.Run) {
+	return oj.updateList(cluster, func(c *record.Cluster, _ rollout.Run) {
 		for i, j := range c.Open {
 			c.Open[i].Overtaken = j.Overtaken || !j.IsRollout()
 		}
@@ -141,11 +141,11 @@ func (oj *openJobs) overtakeJobs(cluster string) error {
 
 // storeProgress closes the rollout that its engine has ended, and notes the nodes that are reinstalled.
 func (oj *openJobs) storeProgress(cluster string) error {
-	return oj.updateList(cluster, func(*record.Cluster, upgrade.Run) {})
+	return oj.updateList(cluster, func(*record.Cluster, rollout.Run) {})
 }
 
 // updateList writes the record if change, which may run several times, changes its list. change gets the cluster's newest rollout.
-func (oj *openJobs) updateList(cluster string, change func(*record.Cluster, upgrade.Run)) error {
+func (oj *openJobs) updateList(cluster string, change func(*record.Cluster, rollout.Run)) error {
 	g := oj.inventory.newestGeneration()
 	defer g.Pin()()
 	stored, err := oj.registry(g).Find(cluster)

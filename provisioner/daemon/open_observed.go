@@ -6,15 +6,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -102,7 +102,7 @@ func (oj *openJobs) settleHealthyOf(name string, health map[string]web.NodeHealt
 		recovered[n.Name] = isHealthy && install.State(n.State).GivenUp() && !lacksWorkloads
 	}
 
-	return oj.updateList(name, func(c *record.Cluster, _ upgrade.Run) {
+	return oj.updateList(name, func(c *record.Cluster, _ rollout.Run) {
 		for i, entry := range c.Open {
 			if entry.Kind == record.KindInstall && entry.Site == oj.opts.Site {
 				c.Open[i] = withoutRecovered(entry, recovered)
@@ -140,7 +140,7 @@ func (oj *openJobs) closeFulfilled(ctx context.Context, l *leading, ended *job) 
 		return err
 	}
 
-	var begun upgrade.Run
+	var begun rollout.Run
 	if _, err := oj.opts.Store.UpgradeRun(name, &begun); err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (oj *openJobs) closeFulfilled(ctx context.Context, l *leading, ended *job) 
 
 // hasComparableResult is false for a reboot and a defragmentation, which leave nothing that a node could be compared with.
 func hasComparableResult(entry record.OpenJob) bool {
-	for _, kind := range rollout.Kinds {
+	for _, kind := range kinds.Kinds {
 		if kind.Name == entry.Kind {
 			return kind.Versioned() || kind.Configures
 		}

@@ -4,15 +4,15 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/record"
 )
 
 // jobProgress is what the engines have stored since the list of a cluster was written. A process may be killed between the two writes.
 type jobProgress struct {
-	rollout upgrade.Run
+	rollout rollout.Run
 	targets map[jobTarget]targetProgress
 	// inherited stands in for the list that the record of an earlier release lacks.
 	inherited []record.OpenJob
@@ -90,6 +90,6 @@ func (p jobProgress) updateTargets(entry record.OpenJob) record.OpenJob {
 
 // hasEnded is false for an incomplete defragmentation, whose run the engine ends so that it blocks no other rollout.
 func (p jobProgress) hasEnded(j record.OpenJob) bool {
-	isIncompleteDefrag := p.rollout.Software == upgrade.SoftwareDefrag && p.rollout.Stopped != ""
+	isIncompleteDefrag := p.rollout.Software == rollout.SoftwareDefrag && p.rollout.Stopped != ""
 	return j.IsRollout() && j.Run == p.rollout.ID && !p.rollout.Finished.IsZero() && !isIncompleteDefrag
 }

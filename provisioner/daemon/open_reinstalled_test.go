@@ -7,13 +7,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -43,7 +43,7 @@ func newOrderedSite(t *testing.T, configuredBy string, request web.RunRequest) *
 		entry.Targets = []record.Target{s.makeTarget("n1")}
 	}
 
-	must(t, d.open.updateList("demo", func(c *record.Cluster, _ upgrade.Run) { c.Open = append(c.Open, entry) }))
+	must(t, d.open.updateList("demo", func(c *record.Cluster, _ rollout.Run) { c.Open = append(c.Open, entry) }))
 
 	return s
 }
@@ -226,7 +226,7 @@ func TestI29AProbeEndsAnInstallationThatHasGivenUpAHealthyNode(t *testing.T) {
 func TestI29AJobWhoseLastNodeIsDeletedSparesNothing(t *testing.T) {
 	t.Parallel()
 	s := newOrderedSite(t, "J0", web.RunRequest{Reinstall: "n1"})
-	must(t, s.d.open.updateList("demo", func(c *record.Cluster, _ upgrade.Run) {
+	must(t, s.d.open.updateList("demo", func(c *record.Cluster, _ rollout.Run) {
 		c.Open[0].Targets[0].Reinstalled = true
 		c.Open[0].Nodes = "deleted"
 	}))

@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // This file lets a request wipe a machine once, and only as its order has seen it, however often it is repeated (I15, I29).

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/machines"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/machines"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -123,7 +123,7 @@ func refuseOtherMachine(cluster string, open record.OpenJob, nodes []inventory.N
 	return &web.Error{
 		Code:    web.CodePlanChanged,
 		Message: fmt.Sprintf("refused, and nothing was touched: since the %s of %s began, its file %s", open.Kind, open.Nodes, change),
-		Hint:    fmt.Sprintf("revert that change, or give up the %s with `%s`", open.Kind, rollout.GiveUpCommand(cluster, open.Run)),
+		Hint:    fmt.Sprintf("revert that change, or give up the %s with `%s`", open.Kind, kinds.GiveUpCommand(cluster, open.Run)),
 	}
 }
 
@@ -151,7 +151,7 @@ func (oj *openJobs) refuseOtherRemoval(r web.RemovalRequest) error {
 	return &web.Error{
 		Code:    web.CodePlanChanged,
 		Message: "refused, and nothing was touched: the unfinished removal of " + r.Node + " has flags that this command lacks",
-		Hint:    fmt.Sprintf("add %s, or first give it up with `%s`", strings.Join(missing, " "), rollout.GiveUpCommand(r.Cluster, open.Run)),
+		Hint:    fmt.Sprintf("add %s, or first give it up with `%s`", strings.Join(missing, " "), kinds.GiveUpCommand(r.Cluster, open.Run)),
 	}
 }
 

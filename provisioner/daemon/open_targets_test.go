@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/machines"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/machines"
+	"github.com/talos-provision/provision/provisioner/state/record"
 )
 
 func TestI11AnUnfinishedJobOnlyContinuesOnItsMachine(t *testing.T) {
@@ -50,15 +50,15 @@ func TestOnlyARemovalContinuesWithoutItsNodeFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
-		kind      upgrade.Software
+		kind      rollout.Software
 		left      inventory.Node
 		continues bool
 	}{
-		{upgrade.SoftwareRemoval, other, true},
-		{upgrade.SoftwareRemoval, renamed, false},
-		{upgrade.SoftwareWipe, other, false},
-		{upgrade.SoftwareWipe, renamed, false},
-		{upgrade.SoftwareWipe, before, true},
+		{rollout.SoftwareRemoval, other, true},
+		{rollout.SoftwareRemoval, renamed, false},
+		{rollout.SoftwareWipe, other, false},
+		{rollout.SoftwareWipe, renamed, false},
+		{rollout.SoftwareWipe, before, true},
 	} {
 		job := record.OpenJob{Kind: string(tt.kind), Nodes: "node-02", Targets: []record.Target{{Node: "node-02", Machine: machine}}}
 		if err := refuseOtherMachine("prod", job, []inventory.Node{tt.left}); (err == nil) != tt.continues {

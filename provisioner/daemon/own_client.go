@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/machines"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/machines"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -84,7 +84,7 @@ func (o *Own) WaitUpgrade(ctx context.Context, _, id string) (web.UpgradeInfo, e
 	}
 	info := j.upgradeInfo()
 	describeRollout(j, &info)
-	if info.Outcome == web.UpgradeRefused && errors.Is(j.err, upgrade.ErrPull) {
+	if info.Outcome == web.UpgradeRefused && errors.Is(j.err, rollout.ErrPull) {
 		info.Outcome = web.UpgradeFailed // scripts rely on exit status 1 here, and on 3 from a service
 	}
 	err = convert(j.adapter.result.Nodes, &info.Nodes)

@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/pace"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/pace"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // paceInterval is the time between two writes of the pace of machines.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/cluster/pending"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/pending"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -15,7 +15,7 @@ func (d *Daemon) PendingKeys(context.Context) (pending.Book, error) {
 	return pending.Load(d.opts.Store)
 }
 
-func pendingNodes(plan upgrade.Plan) (nodes []web.PendingNode) {
+func pendingNodes(plan rollout.Plan) (nodes []web.PendingNode) {
 	for _, n := range plan.Nodes {
 		if len(n.Pending) > 0 {
 			nodes = append(nodes, web.PendingNode{Node: n.Node, Keys: n.Pending})
@@ -29,7 +29,7 @@ func pendingNodes(plan upgrade.Plan) (nodes []web.PendingNode) {
 func installKeysFirst(candidates []candidate) []candidate {
 	i := slices.IndexFunc(candidates, func(c candidate) bool { return c.request.Config && len(c.plan.Blocked()) == 0 })
 	needed := slices.ContainsFunc(candidates, func(c candidate) bool {
-		return slices.ContainsFunc(c.plan.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeInstallUnapplied })
+		return slices.ContainsFunc(c.plan.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeInstallUnapplied })
 	})
 	if i < 0 || !needed {
 		return candidates
@@ -38,10 +38,10 @@ func installKeysFirst(candidates []candidate) []candidate {
 }
 
 // withPending adds to the message about a finished rollout what has had no effect yet (I21).
-func withPending(message string, result upgrade.Result) string {
+func withPending(message string, result rollout.Result) string {
 	var texts []string
 	for _, f := range result.Findings {
-		if f.Code == upgrade.CodePending || f.Code == upgrade.CodeDowntime {
+		if f.Code == rollout.CodePending || f.Code == rollout.CodeDowntime {
 			texts = append(texts, f.Text)
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/machines"
+	"github.com/talos-provision/provision/provisioner/state/machines"
+	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

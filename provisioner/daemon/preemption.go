@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -28,7 +28,7 @@ func (r storedRun) findPreemptedBy(id string) string {
 }
 
 // hasFinished reports whether a run is the newest and has ended, or has ended and put the newest back.
-func hasFinished(newest upgrade.Run, id string) bool {
+func hasFinished(newest rollout.Run, id string) bool {
 	if newest.Other != nil && newest.Other.Run.ID == id {
 		newest = newest.Other.Run
 	}
@@ -42,7 +42,7 @@ func (su *suspender) digestConfigs(g source.Generation, cluster string, selects 
 		if !selects(n.Name) {
 			continue
 		}
-		if target := su.targetOf(g, n, rollout.Of(upgrade.SoftwareConfig), nil); target.Digest != unknownTarget {
+		if target := su.targetOf(g, n, kinds.Of(rollout.SoftwareConfig), nil); target.Digest != unknownTarget {
 			digests[n.Name] = target.Digest
 		}
 	}
@@ -52,10 +52,10 @@ func (su *suspender) digestConfigs(g source.Generation, cluster string, selects 
 // noteFailedConfigs stores which configs the failed nodes were to have when the rollout began, because the correction may have
 // been pushed while it still waited. The folder of a command says nothing about what a daemon will be given.
 func (o *rolloutOp) noteFailedConfigs() {
-	if o.rollouts.own || o.plan.Software == upgrade.SoftwareConfig {
+	if o.rollouts.own || o.plan.Software == rollout.SoftwareConfig {
 		return
 	}
-	hasFailed := func(node string) bool { return o.stored.records[node].State == upgrade.Failed }
+	hasFailed := func(node string) bool { return o.stored.records[node].State == rollout.Failed }
 	digests := o.rollouts.suspender.digestConfigs(o.generation, o.plan.Cluster, hasFailed)
 	if len(digests) == 0 {
 		return
@@ -104,7 +104,7 @@ func (su *suspender) isCure(cluster string) (bool, error) {
 		return false, err
 	}
 
-	kind := stopped{kind: rollout.Of(failed.Software)}.kindName()
+	kind := stopped{kind: kinds.Of(failed.Software)}.kindName()
 	for _, s := range found.of(cluster) {
 		isOfRun := s.Cause == store.SuspendedByFailure && s.Kind == kind && !s.Since.Before(failed.Started)
 		if !isOfRun || su.inventory.predates(g, s) {

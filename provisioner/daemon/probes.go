@@ -9,15 +9,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/probe"
-	"github.com/talos-provision/provision/internal/util/fault"
+	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/internal/fault"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/provisioner/status/probe"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -227,7 +227,7 @@ func (pr *prober) mayContinue(r store.Node) bool {
 	if time.Since(r.Since) >= interruptedGrace || pr.queue.blockedUpgrades()[r.Cluster] != "" {
 		return false
 	}
-	var rollout upgrade.Run
+	var rollout rollout.Run
 	_, errRollout := pr.opts.Store.UpgradeRun(r.Cluster, &rollout)
 	run, isUnfinished, errRun := pr.opts.Store.UnfinishedRun(r.Cluster, pr.opts.Site)
 	rolloutEnded := rollout.ID != "" && rollout.ID == r.Run && !rollout.Finished.IsZero()

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 const (
@@ -31,7 +31,7 @@ type rebootCount struct {
 var errRebootBudget = errors.New("budgets.rebootsPerDay")
 
 // budgetReboots returns an error if an automatic plan would take a machine beyond its budget of reboots (I7).
-func (ro *rolloutRunner) budgetReboots(u Upgrade, plan upgrade.Plan) (rebootCount, error) {
+func (ro *rolloutRunner) budgetReboots(u Upgrade, plan rollout.Plan) (rebootCount, error) {
 	g := ro.inventory.newestGeneration()
 	members, err := identifyMembers(ro.opts.Store, g, plan.Cluster)
 	if err != nil {
@@ -51,7 +51,7 @@ func (ro *rolloutRunner) budgetReboots(u Upgrade, plan upgrade.Plan) (rebootCoun
 }
 
 // checkReboots lets a machine without a recent reboot take any plan, because a long path would otherwise never begin.
-func (ro *rolloutRunner) checkReboots(plan upgrade.Plan, ids map[string]string) error {
+func (ro *rolloutRunner) checkReboots(plan rollout.Plan, ids map[string]string) error {
 	settings := ro.settings.get()
 	budget, planned := cmp.Or(settings.RebootsPerDay, DefaultRebootsPerDay), map[string]int{}
 	for _, n := range cluster.Summary(plan).Nodes {
@@ -63,7 +63,7 @@ func (ro *rolloutRunner) checkReboots(plan upgrade.Plan, ids map[string]string) 
 	}
 	for _, n := range plan.Nodes {
 		more := planned[n.Node]
-		if n.Action == upgrade.ActionResume { // the plan does not say what follows its turn
+		if n.Action == rollout.ActionResume { // the plan does not say what follows its turn
 			more = max(more, 1)
 		}
 		if more == 0 {
@@ -85,8 +85,8 @@ func (ro *rolloutRunner) checkReboots(plan upgrade.Plan, ids map[string]string) 
 // countReboot charges a turn of an automatic rollout to its machine before the order that reboots it, so that it counts even
 // if the daemon dies. With the legacy API, that is the order to install. A turn that a restart interrupts may count twice.
 func (ev *eventLog) countReboot(e store.Event) {
-	orders := e.State == string(upgrade.Rebooting) || e.State == string(upgrade.Drained) && e.Previous == e.State
-	if !orders && e.State != string(upgrade.Gated) {
+	orders := e.State == string(rollout.Rebooting) || e.State == string(rollout.Drained) && e.Previous == e.State
+	if !orders && e.State != string(rollout.Gated) {
 		return
 	}
 	j, active := activeJobOf[*rolloutOp](ev.jobs, e.Cluster)

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/machines"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/machines"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 func TestI7TheDaemonRebootsAMachineOnlyWithinItsBudget(t *testing.T) {
@@ -30,7 +30,7 @@ func exhaustBudget(t *testing.T, described func(source.Generation) source.Genera
 		s := newSite(t, openState(t), described(versions("g0", good)), done)
 		s.h.set(func() {
 			s.h.run = func(context.Context) error {
-				s.events.published(store.Event{Cluster: "demo", Node: "node-1", State: string(upgrade.Rebooting), Previous: string(upgrade.Upgrading)})
+				s.events.published(store.Event{Cluster: "demo", Node: "node-1", State: string(rollout.Rebooting), Previous: string(rollout.Upgrading)})
 				return nil
 			}
 		})
@@ -66,10 +66,10 @@ func TestI7ARestoredStateHasTheRebootsOfItsBackup(t *testing.T) {
 // The legacy API reboots at the order to install, and a daemon that dies then never publishes the state Rebooting.
 func TestI7ATurnCountsOnceAndBeforeItsOrder(t *testing.T) {
 	t.Parallel()
-	for _, states := range [][]upgrade.State{
-		{upgrade.Gated, upgrade.Cordoned, upgrade.Drained, upgrade.Drained},
-		{upgrade.Gated, upgrade.Cordoned, upgrade.Drained, upgrade.Drained, upgrade.Upgrading, upgrade.Rebooting, upgrade.Rebooting},
-		{upgrade.Rebooting, upgrade.Rebooting},
+	for _, states := range [][]rollout.State{
+		{rollout.Gated, rollout.Cordoned, rollout.Drained, rollout.Drained},
+		{rollout.Gated, rollout.Cordoned, rollout.Drained, rollout.Drained, rollout.Upgrading, rollout.Rebooting, rollout.Rebooting},
+		{rollout.Rebooting, rollout.Rebooting},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			state, g := openState(t), versions("g1", bad)

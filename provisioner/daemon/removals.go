@@ -5,14 +5,14 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/commandline"
-	"github.com/talos-provision/provision/internal/util/fault"
+	"github.com/talos-provision/provision/internal/fault"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/machines"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/machines"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -45,7 +45,7 @@ func (mj *manualJobs) newRemoval(ctx context.Context, r web.RemovalRequest, by s
 	if !mj.own {
 		removal.Follow(mj.inventory.newestGeneration)
 	}
-	past := store.Past{ID: removal.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareRemoval), Target: r.Node, By: by, Nodes: 1}
+	past := store.Past{ID: removal.RunID(), Cluster: r.Cluster, Kind: string(rollout.SoftwareRemoval), Target: r.Node, By: by, Nodes: 1}
 	return &removalOp{manual: mj, removal: removal, request: r, target: target, past: past}, nil
 }
 
@@ -66,7 +66,7 @@ func (o *removalOp) Run(ctx context.Context) error {
 		o.manual.releaseRemovedNode(ctx, o.request.Cluster, o.request.Node)
 	}
 	_, outcome := withOutcome(o.past, err)
-	if halfRemoved := outcome == web.UpgradeFailed && ctx.Err() == nil; halfRemoved || errors.Is(err, upgrade.ErrFailed) {
+	if halfRemoved := outcome == web.UpgradeFailed && ctx.Err() == nil; halfRemoved || errors.Is(err, rollout.ErrFailed) {
 		o.manual.suspender.suspendForFailure(planned{past: o.past}, nil)
 	}
 	return err

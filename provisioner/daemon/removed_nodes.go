@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -17,7 +17,7 @@ func (mj *manualJobs) releaseRemovedNode(ctx context.Context, cluster, node stri
 	hasOnlyIt := func(j record.OpenJob) bool { return j.Kind != record.KindRemoval && j.Nodes == node }
 	err := errors.Join(
 		mj.open.closeJobs(cluster, hasOnlyIt),
-		mj.open.updateList(cluster, func(c *record.Cluster, _ upgrade.Run) {
+		mj.open.updateList(cluster, func(c *record.Cluster, _ rollout.Run) {
 			for i, j := range c.Open {
 				if j.Kind == record.KindInstall {
 					c.Open[i].Nodes = withoutNodes(j.Nodes, isRemoved)

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -24,7 +24,7 @@ func (ro *rolloutRunner) mayCure(ctx context.Context, r web.UpgradeRequest) bool
 	if err != nil {
 		return false
 	}
-	preempts := op.plan.Continues == "" && op.plan.Has(upgrade.ActionUpgrade)
+	preempts := op.plan.Continues == "" && op.plan.Has(rollout.ActionUpgrade)
 	return op.plan.Repairs() || preempts
 }
 
@@ -43,7 +43,7 @@ func (o *rolloutOp) isCorrected() bool {
 	return o.rollouts.suspender.hasWithdrawn(g, o.plan.Cluster, stoppedPlan(o.plan).narrowToFailed(o.result.Nodes), true) || o.rollouts.suspender.isWithdrawnRun(g, run)
 }
 
-func wasEndedByRevert(r upgrade.Record) bool {
+func wasEndedByRevert(r rollout.Record) bool {
 	return r.Error != "" && r.Reverted
 }
 

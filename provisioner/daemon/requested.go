@@ -6,10 +6,10 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/safety/approval"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -101,7 +101,7 @@ func (q *rolloutQueue) openRequests() (map[string]*requestedUpgrade, error) {
 			continue
 		}
 		r := &requestedUpgrade{clusterID: c.ID, inherited: true}
-		var run upgrade.Run
+		var run rollout.Run
 		_, err := q.opts.Store.UpgradeRun(c.Name, &run)
 		switch err = errors.Join(err, json.Unmarshal(text, r)); {
 		case err != nil:

@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -30,8 +30,8 @@ type upgrading struct {
 	// talos has the version of each node, and kubernetes that of the cluster. held names a node.
 	talos            map[string]string
 	kubernetes, held string
-	findings         []upgrade.Finding // of the cluster
-	owed             []upgrade.BegunHook
+	findings         []rollout.Finding // of the cluster
+	owed             []rollout.BegunHook
 	plans            int
 }
 
@@ -67,11 +67,11 @@ type upgradeOf struct {
 }
 
 // Plan compares the selected nodes with their inventory. A node that is not known yet runs v1.13.9.
-func (u *upgradeOf) Plan(context.Context) (upgrade.Plan, error) {
+func (u *upgradeOf) Plan(context.Context) (rollout.Plan, error) {
 	u.h.mu.Lock()
 	defer u.h.mu.Unlock()
 	u.h.plans++
-	plan := upgrade.Plan{Cluster: u.r.Cluster, Opens: u.h.opens, Findings: u.h.findings, Owed: u.h.owed}
+	plan := rollout.Plan{Cluster: u.r.Cluster, Opens: u.h.opens, Findings: u.h.findings, Owed: u.h.owed}
 	if u.r.Continue {
 		plan.Continues = u.RunID()
 	}
@@ -81,22 +81,22 @@ func (u *upgradeOf) Plan(context.Context) (upgrade.Plan, error) {
 		}
 		runs, wanted := cmp.Or(u.h.talos[n.Name], "v1.13.9"), cmp.Or(u.r.To, n.TalosVersion)
 		if u.r.ToKubernetes != "" {
-			runs, wanted, plan.Software = u.h.kubernetes, n.KubernetesVersion, upgrade.SoftwareKubernetes
+			runs, wanted, plan.Software = u.h.kubernetes, n.KubernetesVersion, rollout.SoftwareKubernetes
 		}
-		p := upgrade.PlanNode{Node: n.Name, Action: upgrade.ActionUpgrade}
+		p := rollout.PlanNode{Node: n.Name, Action: rollout.ActionUpgrade}
 		p.Version, _ = release.ParseVersion(runs)
 		plan.Target, _ = release.ParseVersion(wanted)
 		p.Stops = []release.Version{plan.Target}
 		switch order := p.Version.Compare(plan.Target); {
 		case n.Name == u.h.held:
-			p.Action, p.Findings = upgrade.ActionHold, []upgrade.Finding{upgrade.Find(upgrade.CodeHeld, n.Name, "mei holds it")}
+			p.Action, p.Findings = rollout.ActionHold, []rollout.Finding{rollout.Find(rollout.CodeHeld, n.Name, "mei holds it")}
 		case order == 0:
-			p.Action = upgrade.ActionDone
+			p.Action = rollout.ActionDone
 		case order > 0 && u.r.Downgrade:
 		case order > 0:
-			p.Findings = []upgrade.Finding{upgrade.Find(upgrade.CodeDowngrade, n.Name, "it is ahead")}
-		case u.r.ToKubernetes == "" && u.h.kubernetes != "" && upgrade.RunsKubernetes(plan.Target, u.h.kubernetes) != nil:
-			p.Findings = []upgrade.Finding{upgrade.Find(upgrade.CodeKubernetes, n.Name, "its Kubernetes is too old")}
+			p.Findings = []rollout.Finding{rollout.Find(rollout.CodeDowngrade, n.Name, "it is ahead")}
+		case u.r.ToKubernetes == "" && u.h.kubernetes != "" && rollout.RunsKubernetes(plan.Target, u.h.kubernetes) != nil:
+			p.Findings = []rollout.Finding{rollout.Find(rollout.CodeKubernetes, n.Name, "its Kubernetes is too old")}
 		}
 		plan.Nodes = append(plan.Nodes, p)
 	}
@@ -106,7 +106,7 @@ func (u *upgradeOf) Plan(context.Context) (upgrade.Plan, error) {
 func (u *upgradeOf) RunID() string { return "U1" }
 
 // Compare is Plan. A fake that replaces Plan must replace Compare too.
-func (u *upgradeOf) Compare(ctx context.Context) (upgrade.Plan, error) { return u.Plan(ctx) }
+func (u *upgradeOf) Compare(ctx context.Context) (rollout.Plan, error) { return u.Plan(ctx) }
 
 func (*upgradeOf) Follow(func() source.Generation, bool)                    {}
 func (*upgradeOf) KeepApproval()                                            {}
@@ -114,30 +114,30 @@ func (*upgradeOf) EndRemovalHooks(context.Context) error                    { re
 func (*upgradeOf) Unmanaged(context.Context) ([]web.UnmanagedMember, error) { return nil, nil }
 
 // Withdraw and Uncordon fail, because the runs of this fake do not follow the inventory, and are never withdrawn.
-func (*upgradeOf) Withdraw(context.Context, string) (upgrade.Result, error) {
-	return upgrade.Result{}, errors.ErrUnsupported
+func (*upgradeOf) Withdraw(context.Context, string) (rollout.Result, error) {
+	return rollout.Result{}, errors.ErrUnsupported
 }
 
-func (*upgradeOf) Uncordon(context.Context, bool) (upgrade.Result, error) {
-	return upgrade.Result{}, errors.ErrUnsupported
+func (*upgradeOf) Uncordon(context.Context, bool) (rollout.Result, error) {
+	return rollout.Result{}, errors.ErrUnsupported
 }
 
-func (u *upgradeOf) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, error) {
+func (u *upgradeOf) Run(ctx context.Context, plan rollout.Plan) (rollout.Result, error) {
 	u.h.mu.Lock()
 	u.h.requests = append(u.h.requests, u.r)
 	run := u.h.run
 	u.h.mu.Unlock()
-	state := upgrade.Run{ID: "U1", Cluster: u.r.Cluster, Started: time.Now()}
+	state := rollout.Run{ID: "U1", Cluster: u.r.Cluster, Started: time.Now()}
 	if err := u.h.state.SaveUpgradeRun(u.r.Cluster, state); err != nil {
-		return upgrade.Result{}, err
+		return rollout.Result{}, err
 	}
 	err := run(ctx)
 	if err == nil {
 		u.h.set(func() {
 			for _, n := range plan.Nodes {
-				if plan.Software == upgrade.SoftwareKubernetes {
+				if plan.Software == rollout.SoftwareKubernetes {
 					u.h.kubernetes = plan.Target.String()
-				} else if n.Action == upgrade.ActionUpgrade {
+				} else if n.Action == rollout.ActionUpgrade {
 					u.h.talos[n.Node] = plan.Target.String()
 				}
 			}
@@ -145,12 +145,12 @@ func (u *upgradeOf) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result,
 		state.Finished = time.Now()
 		err = u.h.state.SaveUpgradeRun(u.r.Cluster, state)
 	}
-	return upgrade.Result{Run: "U1", Cluster: u.r.Cluster}, err
+	return rollout.Result{Run: "U1", Cluster: u.r.Cluster}, err
 }
 
-func (u *upgradeOf) Abandon(context.Context) (upgrade.Result, error) {
-	run := upgrade.Run{ID: "U1", Cluster: u.r.Cluster, Finished: time.Now(), Stopped: "abandoned"}
-	return upgrade.Result{Run: run.ID, Cluster: run.Cluster}, u.h.state.SaveUpgradeRun(run.Cluster, run)
+func (u *upgradeOf) Abandon(context.Context) (rollout.Result, error) {
+	run := rollout.Run{ID: "U1", Cluster: u.r.Cluster, Finished: time.Now(), Stopped: "abandoned"}
+	return rollout.Result{Run: run.ID, Cluster: run.Cluster}, u.h.state.SaveUpgradeRun(run.Cluster, run)
 }
 
 func done(context.Context) error { return nil }

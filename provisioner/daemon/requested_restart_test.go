@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -30,10 +30,10 @@ func TestI8AnOrderedRolloutOutlastsAClusterThatIsDownAfterARestart(t *testing.T)
 		"no Lease": func(h *upgrading) {
 			h.run = func(context.Context) error { return errors.New("connection refused") }
 		},
-		"no health": func(h *upgrading) { h.run = func(context.Context) error { return upgrade.ErrParked } },
+		"no health": func(h *upgrading) { h.run = func(context.Context) error { return rollout.ErrParked } },
 		"no API": func(h *upgrading) {
-			h.findings = []upgrade.Finding{upgrade.Find(upgrade.CodeKubernetesAPI, "", "it does not respond")}
-			h.owed = []upgrade.BegunHook{{Hook: "backups"}}
+			h.findings = []rollout.Finding{rollout.Find(rollout.CodeKubernetesAPI, "", "it does not respond")}
+			h.owed = []rollout.BegunHook{{Hook: "backups"}}
 			h.run = failing
 		},
 	} {

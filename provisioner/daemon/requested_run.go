@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/safety/approval"
-	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
-	"github.com/talos-provision/provision/provisioner/upgrade/components"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/job/rollout/components"
+	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -58,7 +58,7 @@ func (rc *reconciler) continueUpgrade(l *leading, r *requestedUpgrade) error {
 }
 
 // needsOperator reports whether the target has changed since the comparison, to one that no daemon takes a cluster to.
-func (rc *reconciler) needsOperator(request web.UpgradeRequest, plan upgrade.Plan) bool {
+func (rc *reconciler) needsOperator(request web.UpgradeRequest, plan rollout.Plan) bool {
 	isDowngrade := request.Downgrade && !rc.rollouts.isRevert(rc.inventory.newestGeneration(), plan)
 
 	return isDowngrade || !request.Continue && cluster.Summary(plan).Untested
@@ -86,7 +86,7 @@ func (rc *reconciler) nextRequestOrCure(ctx context.Context, r *requestedUpgrade
 }
 
 // isBlocked reports whether a plan must wait for the end of a problem.
-func (rc *reconciler) isBlocked(r *requestedUpgrade, request web.UpgradeRequest, plan upgrade.Plan) bool {
+func (rc *reconciler) isBlocked(r *requestedUpgrade, request web.UpgradeRequest, plan rollout.Plan) bool {
 	if cluster.Admit(plan, request.Continue) != nil || r.inherited && awaitsCluster(request, plan) {
 		return true
 	}
@@ -96,9 +96,9 @@ func (rc *reconciler) isBlocked(r *requestedUpgrade, request web.UpgradeRequest,
 
 // awaitsCluster reports whether a rollout that was interrupted would only fail its node, as while the cluster starts after a power
 // cut. A rollout that uses the BMCs may be what brings the Kubernetes API back.
-func awaitsCluster(r web.UpgradeRequest, plan upgrade.Plan) bool {
+func awaitsCluster(r web.UpgradeRequest, plan rollout.Plan) bool {
 	usesBMC := r.BMCRescue || r.Method == cluster.MethodPXE
-	isDown := slices.ContainsFunc(plan.Blocked(), func(f upgrade.Finding) bool { return f.Code == upgrade.CodeKubernetesAPI })
+	isDown := slices.ContainsFunc(plan.Blocked(), func(f rollout.Finding) bool { return f.Code == rollout.CodeKubernetesAPI })
 	return isDown && !usesBMC
 }
 
@@ -113,13 +113,13 @@ func (rc *reconciler) planRequested(ctx context.Context, request web.UpgradeRequ
 }
 
 // isNeedlessDefrag is true if etcd has got its room while the request waited. Unlike other plans, this one would still pause every member.
-func isNeedlessDefrag(r web.UpgradeRequest, plan upgrade.Plan) bool {
+func isNeedlessDefrag(r web.UpgradeRequest, plan rollout.Plan) bool {
 	return r.Defrag && !r.Continue && len(plan.Differing()) == 0
 }
 
 // isUrgent is true for a half upgraded node, a step "after" and the end of a withdrawn upgrade. They do not wait for the window.
-func isUrgent(plan upgrade.Plan) bool {
-	return plan.Has(upgrade.ActionResume) || len(plan.Owed) > 0 || plan.Withdrawn != ""
+func isUrgent(plan rollout.Plan) bool {
+	return plan.Has(rollout.ActionResume) || len(plan.Owed) > 0 || plan.Withdrawn != ""
 }
 
 // runRequested carries out the job of a requested upgrade, unless its window is closed. After an error, it has not begun.
@@ -144,21 +144,21 @@ func (rc *reconciler) runRequested(ctx context.Context, l *leading, r *requested
 	}
 	<-j.ended
 	rc.settleRequested(l, r, op.result, j.err)
-	if errors.Is(j.err, upgrade.ErrWithdrawn) || errors.Is(j.err, upgrade.ErrClosed) {
+	if errors.Is(j.err, rollout.ErrWithdrawn) || errors.Is(j.err, rollout.ErrClosed) {
 		_ = clock.Sleep(l.ctx, retryInterval) // the next plan follows at once, and may end in the same way
 	}
 	return nil
 }
 
 // blockedPlan is the error of a plan whose findings keep it from beginning.
-type blockedPlan struct{ plan upgrade.Plan }
+type blockedPlan struct{ plan rollout.Plan }
 
 func (b blockedPlan) Error() string { return cluster.Explain(b.plan) }
 
 // stillBlocked reports whether an upgrade that was blocked would only wait and stop again. Each such attempt
 // would fill the history, and hide the block from the metric meanwhile.
-func stillBlocked(plan upgrade.Plan) bool {
-	return len(plan.Blocked()) > 0 || slices.ContainsFunc(plan.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeCheckFailed })
+func stillBlocked(plan rollout.Plan) bool {
+	return len(plan.Blocked()) > 0 || slices.ContainsFunc(plan.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeCheckFailed })
 }
 
 // nextRequest returns the request for an upgrade. If the upgrade has begun, the request continues it.
@@ -167,7 +167,7 @@ func (rc *reconciler) nextRequest(r *requestedUpgrade) (web.UpgradeRequest, erro
 	if r.Automatic && request.ToKubernetes != "" && request.Manifests == "" { // schema 4 stored it so
 		request.Manifests = string(components.ManifestsApply)
 	}
-	var run upgrade.Run
+	var run rollout.Run
 	found, err := rc.opts.Store.UpgradeRun(request.Cluster, &run)
 	switch {
 	case err != nil:
@@ -175,7 +175,7 @@ func (rc *reconciler) nextRequest(r *requestedUpgrade) (web.UpgradeRequest, erro
 	case !found || !run.Finished.IsZero():
 		return request, nil
 	case run.ID != r.Run: // a person has started or stopped it
-		kind := rollout.Of(run.Software)
+		kind := kinds.Of(run.Software)
 		return request, fmt.Errorf("the %s %s %w: %s", kind.Noun, run.ID, errUnfinished, continueHint(kind, request.Cluster))
 	}
 	request.Continue, request.To, request.ToKubernetes = true, "", "" // the stored upgrade has its target
@@ -184,14 +184,14 @@ func (rc *reconciler) nextRequest(r *requestedUpgrade) (web.UpgradeRequest, erro
 
 // settleRequested decides whether the daemon continues an upgrade that has just ended or was
 // interrupted.
-func (rc *reconciler) settleRequested(l *leading, r *requestedUpgrade, result upgrade.Result, err error) {
+func (rc *reconciler) settleRequested(l *leading, r *requestedUpgrade, result rollout.Result, err error) {
 	switch {
 	case !rc.queue.isRequested(r), l.ctx.Err() != nil: // a person stopped it, or the next leader continues it
 		return
-	case errors.Is(err, upgrade.ErrHook) && (errors.Is(err, upgrade.ErrClosed) || errors.Is(err, upgrade.ErrWithdrawn)):
+	case errors.Is(err, rollout.ErrHook) && (errors.Is(err, rollout.ErrClosed) || errors.Is(err, rollout.ErrWithdrawn)):
 		rc.queue.retryLater(r, err)
 		return
-	case errors.Is(err, upgrade.ErrClosed):
+	case errors.Is(err, rollout.ErrClosed):
 		rc.queue.retryUpgrades() // the next plan says when the maintenance window opens
 		return
 	case mayPass(err) && r.Automatic:
@@ -213,21 +213,21 @@ func (rc *reconciler) settleRequested(l *leading, r *requestedUpgrade, result up
 
 // mayPass reports whether a rollout has stopped for a problem that may end without an operator.
 func mayPass(err error) bool {
-	return err != nil && !errors.Is(err, upgrade.ErrFailed) && !errors.Is(err, upgrade.ErrHeld) && !errors.Is(err, upgrade.ErrWithdrawn)
+	return err != nil && !errors.Is(err, rollout.ErrFailed) && !errors.Is(err, rollout.ErrHeld) && !errors.Is(err, rollout.ErrWithdrawn)
 }
 
 // announceEnd tells how an upgrade ended that no person watches. The next comparison says what is left.
-func (rc *reconciler) announceEnd(r web.UpgradeRequest, result upgrade.Result, err error) {
-	kind, target := rollout.Of(result.Software), result.Software.At(result.Target)
+func (rc *reconciler) announceEnd(r web.UpgradeRequest, result rollout.Result, err error) {
+	kind, target := kinds.Of(result.Software), result.Software.At(result.Target)
 	if kind.Configures {
 		target = "the inventory's machine config"
 	}
 	switch {
-	case slices.ContainsFunc(result.Nodes, func(n upgrade.Record) bool { return n.Verdict == upgrade.VerdictUndone }):
+	case slices.ContainsFunc(result.Nodes, func(n rollout.Record) bool { return n.Verdict == rollout.VerdictUndone }):
 		rc.events.announce(r.Cluster, result.Run, lifecycle.Failed, "a node rolled back its new machine config, so no further node gets it: commit a fix", err)
 	case err == nil && r.Defrag:
 		rc.events.announce(r.Cluster, result.Run, lifecycle.Upgraded, "every etcd member is defragmented", nil)
-	case errors.Is(err, upgrade.ErrFailed) && r.Defrag:
+	case errors.Is(err, rollout.ErrFailed) && r.Defrag:
 		rc.events.announce(r.Cluster, result.Run, lifecycle.Failed, "the defragmentation has failed: check the node, then run "+advice.Defrag.Of(r.Cluster).Inline(), err)
 	case err == nil && r.Nodes == "":
 		rc.events.announce(r.Cluster, result.Run, lifecycle.Upgraded, withPending("every node runs "+target, result), nil)
@@ -235,25 +235,25 @@ func (rc *reconciler) announceEnd(r web.UpgradeRequest, result upgrade.Result, e
 		rc.events.announce(r.Cluster, result.Run, lifecycle.Upgraded, "these nodes run "+target+": "+strings.ReplaceAll(r.Nodes, ",", ", "), nil)
 	case slices.ContainsFunc(result.Nodes, wasEndedByRevert):
 		rc.events.announce(r.Cluster, result.Run, lifecycle.Failed, "a node was not healthy with a change that has been reverted, so the wait for it has ended", err)
-	case errors.Is(err, upgrade.ErrFailed) && r.Config:
+	case errors.Is(err, rollout.ErrFailed) && r.Config:
 		rc.events.announce(r.Cluster, result.Run, lifecycle.Failed, "a node has failed with its new machine config: commit a fix, which repairs it, or "+continueHint(kind, r.Cluster), err)
-	case errors.Is(err, upgrade.ErrFailed):
+	case errors.Is(err, rollout.ErrFailed):
 		rc.events.announce(r.Cluster, result.Run, lifecycle.Failed, "the daemon will not resume the "+kind.Noun+": check the node that failed, then "+continueHint(kind, r.Cluster), err)
-	case errors.Is(err, upgrade.ErrWithdrawn):
-		rc.events.announce(r.Cluster, result.Run, lifecycle.Pending, rollout.Fill("the "+kind.Title, "{cluster}", r.Cluster, "{to}", result.Target.String())+" has ended, because the inventory no longer asks for it", nil)
+	case errors.Is(err, rollout.ErrWithdrawn):
+		rc.events.announce(r.Cluster, result.Run, lifecycle.Pending, kinds.Fill("the "+kind.Title, "{cluster}", r.Cluster, "{to}", result.Target.String())+" has ended, because the inventory no longer asks for it", nil)
 	}
 }
 
 // kindOf returns the kind of rollout that a request names.
-func kindOf(r web.UpgradeRequest) rollout.Kind {
+func kindOf(r web.UpgradeRequest) kinds.Kind {
 	name, _ := r.Kind() // a request for two kinds is never stored
-	return rollout.Of(name)
+	return kinds.Of(name)
 }
 
 // continueHint says how to continue an unfinished rollout.
-func continueHint(kind rollout.Kind, cluster string) string {
+func continueHint(kind kinds.Kind, cluster string) string {
 	if kind.OneNode {
 		return "continue it by running the same `provision " + kind.Command + "` command again"
 	}
-	return "continue it with `" + rollout.ResumeCommand(cluster) + "`"
+	return "continue it with `" + kinds.ResumeCommand(cluster) + "`"
 }

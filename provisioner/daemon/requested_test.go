@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -112,7 +112,7 @@ func TestAnOwedStepAfterDoesNotWaitForTheWindow(t *testing.T) {
 	if got := h.executed(); got != "" {
 		t.Fatalf("executed outside the window: %s", got)
 	}
-	h.set(func() { h.owed = []upgrade.BegunHook{{Hook: "backups"}} })
+	h.set(func() { h.owed = []rollout.BegunHook{{Hook: "backups"}} })
 	d.queue.retryUpgrades()
 	until(t, "the step", func() bool { return h.executed() != "" })
 }
@@ -175,8 +175,8 @@ func TestAnUpgradeBehindAnInstallationIsNotBlockedAndFollowsIt(t *testing.T) {
 
 func TestABlockedUpgradeIsNotBegunAgainWhileItsCheckFails(t *testing.T) {
 	t.Parallel()
-	h, d := newUpgrading(t, openState(t), func(context.Context) error { return upgrade.ErrParked })
-	h.findings = []upgrade.Finding{{Code: upgrade.CodeCheckFailed, Blocks: upgrade.ScopeNote, Text: "ceph is sick"}}
+	h, d := newUpgrading(t, openState(t), func(context.Context) error { return rollout.ErrParked })
+	h.findings = []rollout.Finding{{Code: rollout.CodeCheckFailed, Blocks: rollout.ScopeNote, Text: "ceph is sick"}}
 	start(t, d, versions("g1", "v1.14.1"))
 	until(t, "the second look", func() bool {
 		d.queue.retryUpgrades()
@@ -220,7 +220,7 @@ func TestNodesThatAreAheadAreNamedAndDoNotDelayKubernetes(t *testing.T) {
 
 func TestAnAbandonedUpgradeIsNotBegunAgainUntilTheVersionsChange(t *testing.T) {
 	t.Parallel()
-	h, d := newUpgrading(t, openState(t), func(context.Context) error { return upgrade.ErrFailed })
+	h, d := newUpgrading(t, openState(t), func(context.Context) error { return rollout.ErrFailed })
 	start(t, d, versions("g1", "v1.14.1"))
 	until(t, "the failure", func() bool { return h.executed() != "" && ended(d)() })
 	h.set(func() { h.run = done })
@@ -228,7 +228,7 @@ func TestAnAbandonedUpgradeIsNotBegunAgainUntilTheVersionsChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, "the daemon to say why it does nothing", func() bool {
-		return slices.ContainsFunc(told(t, d), func(e store.Event) bool { return strings.Contains(e.Error, rollout.ResumeCommand("demo")) })
+		return slices.ContainsFunc(told(t, d), func(e store.Event) bool { return strings.Contains(e.Error, kinds.ResumeCommand("demo")) })
 	})
 	d.Apply(versions("g2", "v1.14.2"))
 	until(t, "the next upgrade", func() bool { return h.executed() == "demo[] continue=false; demo[] continue=false" && ended(d)() })
@@ -332,12 +332,12 @@ func TestAnUpgradeWaitsForItsWindowAndSaysSo(t *testing.T) {
 
 func TestAnUpgradeThatIsNotFitIsTriedAgainAndAFailedOneIsNot(t *testing.T) {
 	t.Parallel()
-	h, d := newUpgrading(t, openState(t), func(context.Context) error { return fmt.Errorf("demo: %w", upgrade.ErrParked) })
+	h, d := newUpgrading(t, openState(t), func(context.Context) error { return fmt.Errorf("demo: %w", rollout.ErrParked) })
 	start(t, d, versions("g1", "v1.13.9"))
 	seen(t, h)
 	d.Apply(versions("g2", "v1.14.1"))
 	until(t, "the first try", func() bool { return h.executed() != "" })
-	h.set(func() { h.run = func(context.Context) error { return errors.Join(upgrade.ErrFailed) } })
+	h.set(func() { h.run = func(context.Context) error { return errors.Join(rollout.ErrFailed) } })
 	until(t, "the second, which fails and is left to a person", func() bool {
 		d.queue.retryUpgrades()
 		return len(told(t, d)) == 4

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/fault"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/internal/fault"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -71,10 +71,10 @@ func describeEndOf(j *job) string { return "the end of the " + j.past.What() + "
 // listObstacles returns the findings of a blocked plan, that of the hold that has stopped a node's turn, or a missing image.
 func listObstacles(problem error) []web.Obstacle {
 	if errors.Is(problem, talos.ErrImageNotFound) {
-		return []web.Obstacle{{Code: rollout.CodeImageNotFound, Text: problem.Error(), Hint: "revert or correct the version or the schematic"}}
+		return []web.Obstacle{{Code: kinds.CodeImageNotFound, Text: problem.Error(), Hint: "revert or correct the version or the schematic"}}
 	}
 
-	var stop interface{ Finding() upgrade.Finding }
+	var stop interface{ Finding() rollout.Finding }
 	if errors.As(problem, &stop) {
 		f := stop.Finding()
 		return []web.Obstacle{{Code: string(f.Code), Nodes: []string{f.Node}, Text: f.Node + ": " + f.Text, Hint: f.Hint}}

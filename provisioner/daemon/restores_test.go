@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/cluster/restore"
+	"github.com/talos-provision/provision/provisioner/state/clusters/restore"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

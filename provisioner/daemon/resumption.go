@@ -6,14 +6,14 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/commandline"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/safety/approval"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/approval"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/record"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -43,7 +43,7 @@ func (o *rolloutOp) noteStart() error {
 			o.retriesPull = last.LacksImage
 		}
 		c.Started = started
-		if c.Revert != nil && o.plan.Software == upgrade.SoftwareTalos && c.Revert.Version == o.plan.Target.String() {
+		if c.Revert != nil && o.plan.Software == rollout.SoftwareTalos && c.Revert.Version == o.plan.Target.String() {
 			c.Revert = nil // the version is wanted again
 		}
 	})
@@ -70,7 +70,7 @@ func (o *rolloutOp) forgetRefusedFlags(c *record.Cluster) {
 	for i, j := range c.Open {
 		if j.Run == started.Run && j.IsRollout() {
 			c.Open[i].Request = text
-			c.Open[i].Command = commandline.OfRollout(rollout.Of(o.plan.Software), request)
+			c.Open[i].Command = commandline.OfRollout(kinds.Of(o.plan.Software), request)
 		}
 	}
 }
@@ -121,7 +121,7 @@ func (d *Daemon) addEngineJobs(stopped []record.OpenJob, c record.Cluster, run s
 		return slices.ContainsFunc(stopped, func(j record.OpenJob) bool { return j.Run == id })
 	}
 	if run.unfinished() && !isListed(run.ID) && !d.rollouts.ownsRun(run) {
-		stopped = slices.Insert(stopped, 0, record.OpenJob{Run: run.ID, Kind: rollout.Of(run.Software).Name})
+		stopped = slices.Insert(stopped, 0, record.OpenJob{Run: run.ID, Kind: kinds.Of(run.Software).Name})
 	}
 	if c.Restore != nil && !isListed(c.Restore.Run) && !hasActive[*restoreOp](d.jobs, run.Cluster) {
 		stopped = append(stopped, record.OpenJob{Run: c.Restore.Run, Kind: record.KindRestore})
@@ -198,20 +198,20 @@ func (d *Daemon) planContinuation(plan *web.Resumption, g source.Generation, c r
 	case run.unfinished():
 		plan.Job = run.ID
 		plan.Rollout = new(continuationOf(run, request, isStored))
-		plan.Recovers = slices.ContainsFunc(run.records, func(n upgrade.Record) bool { return n.Recovers })
+		plan.Recovers = slices.ContainsFunc(run.records, func(n rollout.Record) bool { return n.Recovers })
 		excluded, err := d.open.findPresentNames(g, cluster, plan.Rollout.Exclude)
 		if err != nil {
 			return err
 		}
 		plan.Rollout.Exclude = wording.FoldNames(excluded)
 		return checkStoredSelection(g.Tree, run.ID, *plan.Rollout)
-	case !withdrawn && slices.ContainsFunc(run.records, func(n upgrade.Record) bool { return n.Verdict == upgrade.VerdictUndone }):
+	case !withdrawn && slices.ContainsFunc(run.records, func(n rollout.Record) bool { return n.Verdict == rollout.VerdictUndone }):
 		if !isStored {
 			request.Config = true
 		}
 		request.Retry = true
 		plan.Rollout = &request
-	case d.comparisons.isBlockedBy(cluster, upgrade.CodeConfigUndone): // another rollout has replaced the records
+	case d.comparisons.isBlockedBy(cluster, rollout.CodeConfigUndone): // another rollout has replaced the records
 		plan.Rollout = &web.UpgradeRequest{Cluster: cluster, Config: true, Retry: true}
 	}
 	return nil
@@ -224,7 +224,7 @@ func checkStoredSelection(tree *inventory.Tree, job string, r web.UpgradeRequest
 	}
 	if _, err := tree.Select(inventory.Selection{Nodes: []string{r.Nodes}}); err != nil {
 		missing := fmt.Errorf("the unfinished rollout of %s names %s, and a file of that list was renamed or deleted", r.Cluster, r.Nodes)
-		return web.Invalid(missing, rollout.RestoreNamesHint(r.Cluster, job))
+		return web.Invalid(missing, kinds.RestoreNamesHint(r.Cluster, job))
 	}
 	return nil
 }
@@ -232,7 +232,7 @@ func checkStoredSelection(tree *inventory.Tree, job string, r web.UpgradeRequest
 // continuationOf returns the request that continues a rollout. Earlier releases did not store the one that began it.
 func continuationOf(run storedRun, request web.UpgradeRequest, stored bool) web.UpgradeRequest {
 	if !stored {
-		kind := rollout.Of(run.Software)
+		kind := kinds.Of(run.Software)
 		request = web.UpgradeRequest{Cluster: run.Cluster, Config: kind.Configures, Stops: kind.Versioned()}
 		request.Downgrade = run.Approved != nil && slices.Contains(run.Approved.Accepted, approval.Downgrade)
 	}
@@ -242,7 +242,7 @@ func continuationOf(run storedRun, request web.UpgradeRequest, stored bool) web.
 
 // wasApproved reports whether the cluster's last rollout is incomplete, its request is known, and its approval has every
 // change of a plan (I18).
-func (ro *rolloutRunner) wasApproved(plan upgrade.Plan) bool {
+func (ro *rolloutRunner) wasApproved(plan rollout.Plan) bool {
 	run, err := lastRun(ro.opts.Store, plan.Cluster)
 	if err != nil || !run.incomplete() || run.Approved == nil || run.Software != plan.Software || run.Target != plan.Target {
 		return false

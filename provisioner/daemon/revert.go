@@ -5,22 +5,22 @@ import (
 	"context"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/record"
 )
 
 // revert returns the way back from a Talos upgrade, or nil if it has none.
 func (r storedRun) revert() *record.Revert {
-	if r.Software != upgrade.SoftwareTalos {
+	if r.Software != rollout.SoftwareTalos {
 		return nil
 	}
 
 	revert := &record.Revert{Run: r.ID, Version: r.Target.String(), From: map[string]string{}}
 
 	for _, n := range r.records {
-		if n.State != upgrade.Held && n.From.Compare(r.Target) < 0 {
+		if n.State != rollout.Held && n.From.Compare(r.Target) < 0 {
 			revert.From[n.Node] = n.From.String()
 		}
 	}
@@ -45,19 +45,19 @@ func (ro *rolloutRunner) noteRevert(g source.Generation, run storedRun) error {
 }
 
 // isRevert reports whether a plan only takes back the upgrade that noteRevert has stored.
-func (ro *rolloutRunner) isRevert(g source.Generation, plan upgrade.Plan) bool {
+func (ro *rolloutRunner) isRevert(g source.Generation, plan rollout.Plan) bool {
 	c, err := ro.registry(g).Find(plan.Cluster)
 
 	return err == nil && takesBack(plan, c.Revert)
 }
 
 // takesBack reports whether every downgrade of a plan takes back the patch release that a withdrawn upgrade has installed.
-func takesBack(plan upgrade.Plan, revert *record.Revert) bool {
+func takesBack(plan rollout.Plan, revert *record.Revert) bool {
 	if revert == nil {
 		return false
 	}
 
-	return !slices.ContainsFunc(downgraded(plan), func(n upgrade.PlanNode) bool {
+	return !slices.ContainsFunc(downgraded(plan), func(n rollout.PlanNode) bool {
 		from, err := release.ParseVersion(revert.From[n.Node])
 		isPatch := n.Version.Major == plan.Target.Major && n.Version.Minor == plan.Target.Minor
 
@@ -66,10 +66,10 @@ func takesBack(plan upgrade.Plan, revert *record.Revert) bool {
 }
 
 // downgraded returns the nodes of a Talos upgrade that are ahead of its target.
-func downgraded(plan upgrade.Plan) []upgrade.PlanNode {
-	return slices.DeleteFunc(slices.Clone(plan.Nodes), func(n upgrade.PlanNode) bool {
-		changes := n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume
-		return plan.Software != upgrade.SoftwareTalos || !changes || n.Version.Compare(plan.Target) <= 0
+func downgraded(plan rollout.Plan) []rollout.PlanNode {
+	return slices.DeleteFunc(slices.Clone(plan.Nodes), func(n rollout.PlanNode) bool {
+		changes := n.Action == rollout.ActionUpgrade || n.Action == rollout.ActionResume
+		return plan.Software != rollout.SoftwareTalos || !changes || n.Version.Compare(plan.Target) <= 0
 	})
 }
 
@@ -101,7 +101,7 @@ func (rc *reconciler) allowRevert(ctx context.Context, g source.Generation, name
 		}
 
 		if endsLastRun { // the daemon does so before it plans this generation
-			one.plan.Findings = slices.DeleteFunc(one.plan.Findings, func(f upgrade.Finding) bool { return f.Code == upgrade.CodeUnfinished })
+			one.plan.Findings = slices.DeleteFunc(one.plan.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeUnfinished })
 		}
 
 		candidates[i] = one

@@ -9,15 +9,15 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/config/rotation"
-	"github.com/talos-provision/provision/internal/jobs/commandline"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/talos"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -54,10 +54,10 @@ type rolloutOp struct {
 	reloads   int
 	automatic bool
 	// plan is valid if isPlanned. It is made once, because upgrade remembers what it has observed for it.
-	plan      upgrade.Plan
+	plan      rollout.Plan
 	isPlanned bool
 	reboots   rebootCount    // zero unless it is automatic
-	result    upgrade.Result // valid when the job has ended
+	result    rollout.Result // valid when the job has ended
 	stored    storedRollout  // as it was when the job was planned, and then when it ended
 }
 
@@ -108,7 +108,7 @@ func (o *rolloutOp) describePlan() planned {
 		p.past.Target = "rotation " + rotation.Pass(plan.Rotation.Pass).Describe()
 	}
 	for _, n := range plan.Nodes {
-		if n.Action == upgrade.ActionUpgrade || n.Action == upgrade.ActionResume {
+		if n.Action == rollout.ActionUpgrade || n.Action == rollout.ActionResume {
 			p.touches = append(p.touches, n.Node)
 		}
 	}
@@ -128,13 +128,13 @@ func (o *rolloutOp) Run(ctx context.Context) error {
 	} else {
 		o.stored = stored
 	}
-	if o.request.Continue && errors.Is(err, upgrade.ErrParked) && reflect.DeepEqual(before.records, o.stored.records) {
+	if o.request.Continue && errors.Is(err, rollout.ErrParked) && reflect.DeepEqual(before.records, o.stored.records) {
 		o.updateRecord(o.forgetRefusedFlags)
 	}
 	if lacksImage := errors.Is(err, talos.ErrImageNotFound); lacksImage || o.retriesPull {
 		o.updateRecord(func(c *record.Cluster) { o.noteMissingImage(c, lacksImage) })
 	}
-	if errors.Is(err, upgrade.ErrFailed) && !o.isCorrected() {
+	if errors.Is(err, rollout.ErrFailed) && !o.isCorrected() {
 		o.noteFailedConfigs()
 		o.rollouts.suspender.suspendForFailure(o.describePlan(), o.result.Nodes)
 	}
@@ -172,7 +172,7 @@ func (o *rolloutOp) summarize(past *store.Past, _ bool) bool {
 
 // describeOrder implements listedOp.
 func (o *rolloutOp) describeOrder() (record.OpenJob, bool, error) {
-	kind := rollout.Of(o.plan.Software)
+	kind := kinds.Of(o.plan.Software)
 	request := o.request
 	// These were only allowed for this moment.
 	request.OutsideWindow = false
@@ -184,7 +184,7 @@ func (o *rolloutOp) describeOrder() (record.OpenJob, bool, error) {
 // settleOrders implements listedOp. A rollout that has been refused before its first node leaves nothing to continue.
 func (o *rolloutOp) settleOrders(c *record.Cluster, end ending) {
 	id := o.upgrade.RunID()
-	if end.rollout.ID == id || end.interrupted || errors.Is(end.err, upgrade.ErrClosed) {
+	if end.rollout.ID == id || end.interrupted || errors.Is(end.err, rollout.ErrClosed) {
 		return
 	}
 	c.CloseJobs(func(j record.OpenJob) bool { return j.Run == id && j.IsRollout() })
@@ -201,7 +201,7 @@ func (ro *rolloutRunner) planRollout(ctx context.Context, r web.UpgradeRequest, 
 
 // upgradeDigest is the same for two plans that do the same to the same nodes in the same order. Notes
 // and the texts of findings do not count, because they change nothing.
-func upgradeDigest(p upgrade.Plan) string {
+func upgradeDigest(p rollout.Plan) string {
 	sum := sha256.New()
 	line := func(values ...any) { _, _ = fmt.Fprintf(sum, "%q\n", values) } // a hash never returns an error
 	line(p.Cluster, p.Software, p.Target, p.Stops, p.Continues)
@@ -212,7 +212,7 @@ func upgradeDigest(p upgrade.Plan) string {
 		line(n.Node, n.Host, n.Action, n.Version, n.Stops, n.TargetSchematic, n.SecureBoot, n.Image, n.API, n.Components, n.Position, n.Batch, n.Config, n.Keys)
 	}
 	for _, f := range p.All() {
-		if f.Blocks != upgrade.ScopeNote {
+		if f.Blocks != rollout.ScopeNote {
 			line(f.Code, f.Blocks, f.Node)
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -105,7 +105,7 @@ func (su *suspender) suspend(s store.Suspension, what stopped) (store.Suspension
 		}
 	}
 	if shown := shownSuspension(s, s.Cluster); !repeated {
-		su.events.tell(store.Event{Cluster: s.Cluster, State: string(lifecycle.Held), Message: shown.Text(), Hint: shown.Remedy(rollout.ResumeCommand(s.Cluster))})
+		su.events.tell(store.Event{Cluster: s.Cluster, State: string(lifecycle.Held), Message: shown.Text(), Hint: shown.Remedy(kinds.ResumeCommand(s.Cluster))})
 	}
 	if s.Kind != "" {
 		targeted := s
@@ -153,7 +153,7 @@ func (d *Daemon) Resume(ctx context.Context, cluster string) ([]web.Suspension, 
 	}
 	switch {
 	case len(ended) > 0:
-		d.events.announce(cluster, "", lifecycle.Pending, cluster+rollout.WasResumed+cmp.Or(web.Caller(ctx), "an operator"), nil)
+		d.events.announce(cluster, "", lifecycle.Pending, cluster+kinds.WasResumed+cmp.Or(web.Caller(ctx), "an operator"), nil)
 		d.suspender.lookAgain()
 	case len(nodesIn(g, cluster)) == 0:
 		return nil, refuseCluster(cluster)
@@ -179,7 +179,7 @@ type suspendedError struct{ web.Suspension }
 
 func (suspendedError) Unwrap() error { return errSuspended }
 func (s suspendedError) Error() string {
-	return s.Text() + "; " + s.Remedy(rollout.ResumeCommand(s.Cluster))
+	return s.Text() + "; " + s.Remedy(kinds.ResumeCommand(s.Cluster))
 }
 
 // refuseSuspended returns an error if the daemon may not work on a cluster by itself, or cannot find out (I14).

@@ -5,17 +5,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
-func stoppedPlan(plan upgrade.Plan) stopped {
-	what := stopped{kind: rollout.Of(plan.Software), values: map[string][]string{}}
+func stoppedPlan(plan rollout.Plan) stopped {
+	what := stopped{kind: kinds.Of(plan.Software), values: map[string][]string{}}
 	for _, n := range plan.Nodes {
 		if values, known := plan.ValuesOf(n); known {
 			what.values[n.Node] = values
@@ -101,10 +101,10 @@ func (o *rolloutOp) suspendForDowngrade() error {
 
 // suspendForFailure keeps the next node from what has just failed on one. A failed installation does not count: no running
 // node was harmed, and the daemon tries it again only after its entry has changed.
-func (su *suspender) suspendForFailure(failed planned, nodes []upgrade.Record) {
+func (su *suspender) suspendForFailure(failed planned, nodes []rollout.Record) {
 	past, what := failed.past, failed.changes.narrowToFailed(nodes)
 	reason := "in the " + past.What() + " " + past.ID
-	if i := slices.IndexFunc(nodes, func(n upgrade.Record) bool { return n.State == upgrade.Failed }); i >= 0 {
+	if i := slices.IndexFunc(nodes, func(n rollout.Record) bool { return n.State == rollout.Failed }); i >= 0 {
 		reason = nodes[i].Node + " (" + string(nodes[i].Verdict) + ") " + reason
 	}
 	if _, err := su.suspend(store.Suspension{Cluster: past.Cluster, Cause: store.SuspendedByFailure, Reason: reason}, what); err != nil {
@@ -166,7 +166,7 @@ func (su *suspender) forgetDeclined(cluster string) error {
 
 // closeWithdrawn closes the rollouts of a kind that have not reached a node. The cleanup ends one that has.
 func (su *suspender) closeWithdrawn(cluster, kind string) error {
-	return su.open.updateList(cluster, func(c *record.Cluster, begun upgrade.Run) {
+	return su.open.updateList(cluster, func(c *record.Cluster, begun rollout.Run) {
 		c.CloseJobs(func(j record.OpenJob) bool { return j.Kind == kind && j.Run != begun.ID })
 	})
 }

@@ -7,12 +7,12 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -35,27 +35,27 @@ func (h undoing) Upgrade(_ context.Context, r web.UpgradeRequest, g source.Gener
 
 type undone struct{ *upgradeOf }
 
-func (u undone) Plan(context.Context) (upgrade.Plan, error) {
-	plan := upgrade.Plan{Cluster: u.r.Cluster, Software: upgrade.SoftwareConfig}
+func (u undone) Plan(context.Context) (rollout.Plan, error) {
+	plan := rollout.Plan{Cluster: u.r.Cluster, Software: rollout.SoftwareConfig}
 	for _, n := range u.tree.Nodes {
 		if u.r.Config && n.MachineConfig != "old" {
-			plan.Nodes = append(plan.Nodes, upgrade.PlanNode{
-				Node: n.Name, Action: upgrade.ActionUpgrade, Version: release.Version{Major: 1}, Keys: []string{"a"}, Values: strings.ReplaceAll(n.MachineConfig, ",", " "),
+			plan.Nodes = append(plan.Nodes, rollout.PlanNode{
+				Node: n.Name, Action: rollout.ActionUpgrade, Version: release.Version{Major: 1}, Keys: []string{"a"}, Values: strings.ReplaceAll(n.MachineConfig, ",", " "),
 			})
 		}
 	}
 	return plan, nil
 }
 
-func (u undone) Compare(ctx context.Context) (upgrade.Plan, error) { return u.Plan(ctx) }
+func (u undone) Compare(ctx context.Context) (rollout.Plan, error) { return u.Plan(ctx) }
 
-func (u undone) Run(ctx context.Context, plan upgrade.Plan) (upgrade.Result, error) {
+func (u undone) Run(ctx context.Context, plan rollout.Plan) (rollout.Result, error) {
 	var run func(context.Context) error
 	u.h.set(func() { u.h.requests, run = append(u.h.requests, u.r), u.h.run })
 	if err := run(ctx); err != nil {
-		return upgrade.Result{}, err
+		return rollout.Result{}, err
 	}
-	return upgrade.Result{Nodes: []upgrade.Record{{Node: plan.Nodes[0].Node, State: upgrade.Failed, Verdict: upgrade.VerdictUndone}}}, upgrade.ErrFailed
+	return rollout.Result{Nodes: []rollout.Record{{Node: plan.Nodes[0].Node, State: rollout.Failed, Verdict: rollout.VerdictUndone}}}, rollout.ErrFailed
 }
 
 // configs returns an inventory with a node for each machine config.

@@ -9,17 +9,17 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/release"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // stopped is the rollout that a suspension interrupts. The zero value is none.
 type stopped struct {
-	kind rollout.Kind
+	kind kinds.Kind
 	// values has what each node was to get, by its name. It lacks the nodes that were not compared.
 	values map[string][]string
 	// job is interrupted as soon as the suspension is stored. It may be nil.
@@ -41,10 +41,10 @@ func (s stopped) allValues() []string {
 }
 
 // narrowToFailed keeps the values that the failed nodes got, because no other is the cause.
-func (s stopped) narrowToFailed(records []upgrade.Record) stopped {
+func (s stopped) narrowToFailed(records []rollout.Record) stopped {
 	var suspects []string
 	for _, r := range records {
-		if r.State == upgrade.Failed {
+		if r.State == rollout.Failed {
 			suspects = append(suspects, s.values[r.Node]...)
 		}
 	}
@@ -63,11 +63,11 @@ func (s stopped) narrowToFailed(records []upgrade.Record) stopped {
 const unknownTarget = "unknown"
 
 // targetOf returns what a kind of rollout takes a node to, with those of some values that it still includes.
-func (su *suspender) targetOf(g source.Generation, n inventory.Node, kind rollout.Kind, values []string) store.StoppedTarget {
+func (su *suspender) targetOf(g source.Generation, n inventory.Node, kind kinds.Kind, values []string) store.StoppedTarget {
 	if !kind.Configures {
-		asked := []string{versionValue(n, kind), rollout.SchematicValue(n.SchematicID)}
+		asked := []string{versionValue(n, kind), kinds.SchematicValue(n.SchematicID)}
 		values = slices.DeleteFunc(slices.Clone(values), func(v string) bool { return !slices.Contains(asked, v) })
-		return store.StoppedTarget{Digest: digestOf(rollout.ByVersion(kind, n.TalosVersion+" "+n.SchematicID, n.KubernetesVersion)), Values: strings.Join(values, " ")}
+		return store.StoppedTarget{Digest: digestOf(kinds.ByVersion(kind, n.TalosVersion+" "+n.SchematicID, n.KubernetesVersion)), Values: strings.Join(values, " ")}
 	}
 	// A config may contain the names of its node, and a rename is no correction of a patch.
 	target := store.StoppedTarget{Basis: digestOf(n.ID()), Digest: unknownTarget, Values: strings.Join(values, " ")}
@@ -81,13 +81,13 @@ func (su *suspender) targetOf(g source.Generation, n inventory.Node, kind rollou
 	return target
 }
 
-func versionValue(n inventory.Node, kind rollout.Kind) string {
-	version, _ := release.ParseVersion(rollout.ByVersion(kind, n.TalosVersion, n.KubernetesVersion)) // the inventory was validated
-	return rollout.VersionValue(version.String())
+func versionValue(n inventory.Node, kind kinds.Kind) string {
+	version, _ := release.ParseVersion(kinds.ByVersion(kind, n.TalosVersion, n.KubernetesVersion)) // the inventory was validated
+	return kinds.VersionValue(version.String())
 }
 
 // withVersion lets the inventory's version count as stopped, if the rollout had another target.
-func withVersion(target store.StoppedTarget, n inventory.Node, kind rollout.Kind) store.StoppedTarget {
+func withVersion(target store.StoppedTarget, n inventory.Node, kind kinds.Kind) store.StoppedTarget {
 	if kind.Versioned() {
 		target.Values = cmp.Or(target.Values, versionValue(n, kind))
 	}
@@ -173,7 +173,7 @@ func (su *suspender) followSuspension(g source.Generation, f suspensions, s stor
 		now.Committed = committed(g)
 	}
 	now.Machines = maps.Clone(s.Machines)
-	kind, asked := rollout.Of(s.Kind), false
+	kind, asked := kinds.Of(s.Kind), false
 	for id, was := range s.Machines {
 		n, values := f.nodes[id], strings.Fields(was.Values)
 		if was.Digest == "" || n.Cluster != cluster {
@@ -195,7 +195,7 @@ func (su *suspender) followSuspension(g source.Generation, f suspensions, s stor
 
 // endsByCommit reports whether a suspension knows what was stopped.
 func endsByCommit(s store.Suspension) bool {
-	return !rollout.Of(s.Kind).Configures || slices.ContainsFunc(slices.Collect(maps.Values(s.Machines)), func(t store.StoppedTarget) bool { return t.Values != "" })
+	return !kinds.Of(s.Kind).Configures || slices.ContainsFunc(slices.Collect(maps.Values(s.Machines)), func(t store.StoppedTarget) bool { return t.Values != "" })
 }
 
 func sameSuspension(a, b store.Suspension) bool {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -110,7 +110,7 @@ func (s *site) command(r web.UpgradeRequest) {
 	must(s.t, err)
 }
 
-func failing(context.Context) error { return upgrade.ErrFailed }
+func failing(context.Context) error { return rollout.ErrFailed }
 
 func TestI19OnlyAnotherTargetForEveryNodeEndsAStop(t *testing.T) {
 	t.Parallel()

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/fault"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/internal/fault"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -60,7 +60,7 @@ func (ro *rolloutRunner) listUpgrades() ([]web.UpgradeInfo, error) {
 			describeRollout(j, u)
 		}
 		if !u.Active && u.Finished.IsZero() && u.Stopped == "" && requested[u.Cluster] == nil && !isHeld(holders, u.Cluster) {
-			u.Stopped = "the process that ran it has exited: " + continueHint(rollout.Of(u.Software), u.Cluster)
+			u.Stopped = "the process that ran it has exited: " + continueHint(kinds.Of(u.Software), u.Cluster)
 		}
 	}
 	for cluster, j := range jobs {
@@ -109,7 +109,7 @@ func describeRollout(j typedJob[*rolloutOp], info *web.UpgradeInfo) {
 		return
 	}
 	info.Outcome, info.Error = j.outcome, fault.Text(j.err)
-	info.Withdrawn = errors.Is(j.err, upgrade.ErrWithdrawn)
+	info.Withdrawn = errors.Is(j.err, rollout.ErrWithdrawn)
 	for _, f := range j.adapter.result.Findings {
 		info.Findings = append(info.Findings, f.String())
 	}
@@ -132,7 +132,7 @@ func (j *job) upgradeInfo() web.UpgradeInfo {
 }
 
 // abandoned describes an upgrade that has just been abandoned.
-func (d *Daemon) abandoned(ctx context.Context, result upgrade.Result) (web.UpgradeInfo, error) {
+func (d *Daemon) abandoned(ctx context.Context, result rollout.Result) (web.UpgradeInfo, error) {
 	all, err := d.Upgrades(ctx)
 	if err != nil {
 		return web.UpgradeInfo{}, err

@@ -7,21 +7,21 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/jobs/schedule"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/schedule"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // storedRollout is what the state has of a rollout. It is zero if the rollout has touched no node, or is not the cluster's newest.
 type storedRollout struct {
-	run     upgrade.Run
-	records map[string]upgrade.Record
+	run     rollout.Run
+	records map[string]rollout.Record
 }
 
 func readRollout(state *store.Store, cluster, id string) (storedRollout, error) {
-	s := storedRollout{records: map[string]upgrade.Record{}}
+	s := storedRollout{records: map[string]rollout.Record{}}
 	if found, err := state.UpgradeRun(cluster, &s.run); err != nil || !found {
 		return storedRollout{}, err
 	}
@@ -36,7 +36,7 @@ func readRollout(state *store.Store, cluster, id string) (storedRollout, error) 
 		return storedRollout{}, nil
 	}
 	err := state.UpgradeRecords(cluster, func(raw []byte) error {
-		var r upgrade.Record
+		var r rollout.Record
 		err := json.Unmarshal(raw, &r)
 		if r.Run == id {
 			s.records[r.Node] = r
@@ -47,7 +47,7 @@ func readRollout(state *store.Store, cluster, id string) (storedRollout, error) 
 }
 
 // orPlanned adds the plan of a job while the state has none: before the first node, and in a rollout of an earlier release.
-func (s storedRollout) orPlanned(plan upgrade.Plan) storedRollout {
+func (s storedRollout) orPlanned(plan rollout.Plan) storedRollout {
 	if s.run.Remaining == nil {
 		s.run.Remaining, s.run.Software, s.run.Target = new(plan.Remaining()), plan.Software, plan.Target
 	}
@@ -75,16 +75,16 @@ func (s storedRollout) progress(active bool) (p web.RolloutProgress) {
 
 func (s storedRollout) count(p *web.RolloutProgress, n schedule.Node) {
 	r, begun := s.records[n.Name]
-	waiting := web.UpgradeNode{Node: n.Name, Role: n.Role, State: string(upgrade.Pending), From: n.Version, Target: s.run.Target.String(), Since: r.Since}
+	waiting := web.UpgradeNode{Node: n.Name, Role: n.Role, State: string(rollout.Pending), From: n.Version, Target: s.run.Target.String(), Since: r.Since}
 	switch p.Nodes++; {
-	case r.State == upgrade.Upgraded && rollout.Of(s.run.Software).Versioned() && r.Target.Compare(s.run.Target) < 0:
+	case r.State == rollout.Upgraded && kinds.Of(s.run.Software).Versioned() && r.Target.Compare(s.run.Target) < 0:
 		waiting.From = r.Target.String() // it has only reached a stop
 		p.Waiting = append(p.Waiting, waiting)
-	case r.State == upgrade.Upgraded:
+	case r.State == rollout.Upgraded:
 		p.Done++
-	case r.State == upgrade.Held && r.Failure == "":
+	case r.State == rollout.Held && r.Failure == "":
 		p.Held++
-	case !begun, r.State == upgrade.Pending:
+	case !begun, r.State == rollout.Pending:
 		waiting.Message = r.Message
 		p.Waiting = append(p.Waiting, waiting)
 	}
@@ -93,7 +93,7 @@ func (s storedRollout) count(p *web.RolloutProgress, n schedule.Node) {
 	}
 }
 
-func hasFailed(r upgrade.Record) bool { return r.State == upgrade.Failed || r.Failure != "" }
+func hasFailed(r rollout.Record) bool { return r.State == rollout.Failed || r.Failure != "" }
 
 // summarize writes the counts into an entry of the history. A failure stays there if the rollout is withdrawn afterwards.
 func (s storedRollout) summarize(past *store.Past) {

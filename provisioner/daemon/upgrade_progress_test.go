@@ -7,17 +7,17 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/schedule"
-	"github.com/talos-provision/provision/internal/util/release"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/schedule"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // storeRollout stores an unfinished rollout to v1.14.1. It has these records, and node-2 to node-4 left.
-func storeRollout(t *testing.T, state *store.Store, records ...upgrade.Record) {
+func storeRollout(t *testing.T, state *store.Store, records ...rollout.Record) {
 	t.Helper()
-	run := upgrade.Run{ID: "U1", Cluster: "demo", Target: release.Version{Major: 1, Minor: 14, Patch: 1}, Started: time.Now(), Remaining: &schedule.Remaining{
+	run := rollout.Run{ID: "U1", Cluster: "demo", Target: release.Version{Major: 1, Minor: 14, Patch: 1}, Started: time.Now(), Remaining: &schedule.Remaining{
 		Nodes: []schedule.Node{{Name: "node-2"}, {Name: "node-4"}, {Name: "node-3"}}, Time: time.Now(), Work: 15, Begun: 5, Pace: time.Minute,
 	}}
 	must(t, state.SaveUpgradeRun("demo", run))
@@ -39,13 +39,13 @@ func describeProgress(p web.RolloutProgress) string {
 
 func TestProgressCountsTheNodesOfTheApprovedPlan(t *testing.T) {
 	t.Parallel()
-	upgraded := upgrade.Record{State: upgrade.Upgraded}
-	for want, records := range map[string][]upgrade.Record{
-		"1 of 4 nodes; 0 failed, 0 held; waiting: node-4 node-3":        {upgraded, {State: upgrade.Rebooting}},
-		"1 of 4 nodes; 1 failed, 0 held; waiting: node-4 node-3":        {upgraded, {State: upgrade.Failed}},
-		"1 of 4 nodes; 1 failed, 0 held; waiting: node-2 node-4 node-3": {upgraded, {State: upgrade.Pending, Failure: "rolled back"}},
-		"2 of 4 nodes; 0 failed, 1 held; waiting: node-4":               {upgraded, upgraded, {State: upgrade.Held}},
-		"0 of 4 nodes; 0 failed, 0 held; waiting: node-4 node-3 node-1": {{State: upgrade.Upgraded, Target: release.Version{Major: 1, Minor: 13}}, {State: upgrade.Gated}},
+	upgraded := rollout.Record{State: rollout.Upgraded}
+	for want, records := range map[string][]rollout.Record{
+		"1 of 4 nodes; 0 failed, 0 held; waiting: node-4 node-3":        {upgraded, {State: rollout.Rebooting}},
+		"1 of 4 nodes; 1 failed, 0 held; waiting: node-4 node-3":        {upgraded, {State: rollout.Failed}},
+		"1 of 4 nodes; 1 failed, 0 held; waiting: node-2 node-4 node-3": {upgraded, {State: rollout.Pending, Failure: "rolled back"}},
+		"2 of 4 nodes; 0 failed, 1 held; waiting: node-4":               {upgraded, upgraded, {State: rollout.Held}},
+		"0 of 4 nodes; 0 failed, 0 held; waiting: node-4 node-3 node-1": {{State: rollout.Upgraded, Target: release.Version{Major: 1, Minor: 13}}, {State: rollout.Gated}},
 	} {
 		state := openState(t)
 		storeRollout(t, state, records...)
@@ -64,7 +64,7 @@ func TestAnActiveRolloutHasProgressBeforeItsFirstNode(t *testing.T) {
 		if want := "0 of 2 nodes; 0 failed, 0 held; waiting: node-1 node-2"; err != nil || len(all) != 1 || describeProgress(all[0].Progress) != want {
 			t.Fatalf("got %+v, want %s: %v", all, want, err)
 		}
-		storeRollout(t, s.h.state, upgrade.Record{State: upgrade.Upgraded}, upgrade.Record{State: upgrade.Rebooting})
+		storeRollout(t, s.h.state, rollout.Record{State: rollout.Upgraded}, rollout.Record{State: rollout.Rebooting})
 		time.Sleep(2 * time.Minute)
 		if all, err = s.Upgrades(t.Context()); err != nil || all[0].Progress.String() != "1 of 4 nodes, about 13 minutes left" {
 			t.Errorf("got %+v: %v", all, err)
@@ -76,15 +76,15 @@ func TestTheHistoryOfAContinuedRolloutKeepsItsNodesAndItsFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, openState(t), versions("g1", "v1.13.9", "v1.13.9", "v1.13.9", "v1.13.9"), done)
-		upgraded := upgrade.Record{State: upgrade.Upgraded}
-		storeRollout(t, s.h.state, upgraded, upgrade.Record{State: upgrade.Failed, Error: "it runs v1.13.9"})
+		upgraded := rollout.Record{State: rollout.Upgraded}
+		storeRollout(t, s.h.state, upgraded, rollout.Record{State: rollout.Failed, Error: "it runs v1.13.9"})
 		var during []store.Past
 		s.h.set(func() {
 			s.h.talos["node-1"] = "v1.14.1"
 			s.h.run = func(ctx context.Context) error {
 				during, _ = s.History(ctx, "demo")
-				storeRollout(t, s.h.state, upgraded, upgrade.Record{State: upgrade.Pending, Failure: "it runs v1.13.9"})
-				return upgrade.ErrWithdrawn
+				storeRollout(t, s.h.state, upgraded, rollout.Record{State: rollout.Pending, Failure: "it runs v1.13.9"})
+				return rollout.ErrWithdrawn
 			}
 		})
 		s.command(web.UpgradeRequest{Cluster: "demo", To: "v1.14.1", Continue: true})

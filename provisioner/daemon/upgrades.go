@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/commandline"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -48,22 +48,22 @@ func (d *Daemon) SummarizeUpgrade(ctx context.Context, r web.UpgradeRequest) (su
 		return summary, "", web.Invalid(err, advice.Resume.Of(r.Cluster).With("--dry-run").Inline()+" shows the plan")
 	}
 	plan := op.plan
-	plan.Nodes = slices.SortedStableFunc(slices.Values(plan.Nodes), func(a, b upgrade.PlanNode) int { return a.Position - b.Position })
+	plan.Nodes = slices.SortedStableFunc(slices.Values(plan.Nodes), func(a, b rollout.PlanNode) int { return a.Position - b.Position })
 	summary = cluster.Summary(plan)
-	summary.Notes = append(summary.Notes, "It keeps the selection and the accepted risks of `"+commandline.OfRollout(rollout.Of(plan.Software), r)+"`")
+	summary.Notes = append(summary.Notes, "It keeps the selection and the accepted risks of `"+commandline.OfRollout(kinds.Of(plan.Software), r)+"`")
 	return summary, answer.Digest, nil
 }
 
 // withBusy puts another job first among the findings of a plan. busy may be nil.
-func withBusy(findings []upgrade.Finding, busy *web.Error) []upgrade.Finding {
+func withBusy(findings []rollout.Finding, busy *web.Error) []rollout.Finding {
 	if busy == nil {
 		return findings
 	}
 	// A rollout that is running needs no `resume`.
-	findings = slices.DeleteFunc(slices.Clone(findings), func(f upgrade.Finding) bool { return f.Code == upgrade.CodeUnfinished })
-	f := upgrade.Find(upgrade.CodeBusy, "", "%s", busy.Message)
+	findings = slices.DeleteFunc(slices.Clone(findings), func(f rollout.Finding) bool { return f.Code == rollout.CodeUnfinished })
+	f := rollout.Find(rollout.CodeBusy, "", "%s", busy.Message)
 	f.Hint = busy.Hint
-	return append([]upgrade.Finding{f}, findings...)
+	return append([]rollout.Finding{f}, findings...)
 }
 
 // convert copies a value into a type with the same JSON form.
@@ -127,15 +127,15 @@ func (d *Daemon) StopUpgrade(ctx context.Context, cluster string) error {
 
 // AbandonKind implements web.Controller.
 func (d *Daemon) AbandonKind(ctx context.Context, cluster, kind string) (web.UpgradeInfo, error) {
-	var run upgrade.Run
+	var run rollout.Run
 	found, err := d.opts.Store.UpgradeRun(cluster, &run)
 	if err != nil {
 		return web.UpgradeInfo{}, err
 	}
-	if asked, stored := rollout.Of(kind), rollout.Of(run.Software); found && run.Finished.IsZero() && asked.Stored != stored.Stored {
+	if asked, stored := kinds.Of(kind), kinds.Of(run.Software); found && run.Finished.IsZero() && asked.Stored != stored.Stored {
 		return web.UpgradeInfo{}, &web.Error{
 			Code: web.CodeBusy, Message: fmt.Sprintf("%s has no unfinished %s, but the unfinished %s %s, which was left unchanged", cluster, asked.Noun, stored.Noun, run.ID),
-			Hint: "end it with `" + rollout.GiveUpCommand(cluster, run.ID) + "`",
+			Hint: "end it with `" + kinds.GiveUpCommand(cluster, run.ID) + "`",
 		}
 	}
 	return d.AbandonUpgrade(ctx, cluster)
@@ -163,9 +163,9 @@ func (d *Daemon) AbandonUpgrade(ctx context.Context, cluster string) (web.Upgrad
 		return web.UpgradeInfo{}, err
 	}
 	result, err := u.Abandon(ctx)
-	if errors.Is(err, upgrade.ErrNothingToContinue) {
+	if errors.Is(err, rollout.ErrNothingToContinue) {
 		if unbegun, err := d.closeUnbegun(ctx, cluster, record.OpenJob.IsRollout); unbegun.Run != "" || err != nil {
-			return web.UpgradeInfo{ID: unbegun.Run, Cluster: cluster, Software: rollout.Of(unbegun.Kind).Stored}, err
+			return web.UpgradeInfo{ID: unbegun.Run, Cluster: cluster, Software: kinds.Of(unbegun.Kind).Stored}, err
 		}
 		return web.UpgradeInfo{}, web.NotFound("%v", err)
 	} else if err != nil {

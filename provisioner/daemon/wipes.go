@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/commandline"
-	"github.com/talos-provision/provision/internal/jobs/diskwipe"
-	"github.com/talos-provision/provision/internal/util/fault"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/internal/fault"
+	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/job/diskwipe"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -39,7 +39,7 @@ func (mj *manualJobs) newWipe(ctx context.Context, r web.WipeRequest, by string)
 	if !mj.own {
 		wipe.Follow(mj.inventory.newestGeneration)
 	}
-	return &wipeOp{manual: mj, wipe: wipe, request: r, target: target, past: store.Past{ID: wipe.RunID(), Cluster: r.Cluster, Kind: string(upgrade.SoftwareWipe), Target: r.Node, By: by, Nodes: 1}}, nil
+	return &wipeOp{manual: mj, wipe: wipe, request: r, target: target, past: store.Past{ID: wipe.RunID(), Cluster: r.Cluster, Kind: string(rollout.SoftwareWipe), Target: r.Node, By: by, Nodes: 1}}, nil
 }
 
 // Plan implements operation.
@@ -51,7 +51,7 @@ func (o *wipeOp) Plan(ctx context.Context) (p planned, err error) {
 // Run implements operation.
 func (o *wipeOp) Run(ctx context.Context) error {
 	err := o.wipe.Run(ctx)
-	if errors.Is(err, upgrade.ErrFailed) {
+	if errors.Is(err, rollout.ErrFailed) {
 		o.manual.suspender.suspendForFailure(planned{past: o.past}, nil)
 	}
 	return err

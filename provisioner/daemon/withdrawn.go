@@ -7,19 +7,19 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
 // storedRun is the newest rollout of a cluster in the state. It is zero if there is none, and has no records if it is complete.
 type storedRun struct {
-	upgrade.Run
-	records []upgrade.Record
+	rollout.Run
+	records []rollout.Record
 }
 
 func lastRun(state *store.Store, cluster string) (run storedRun, err error) {
@@ -38,19 +38,19 @@ func (r storedRun) unfinished() bool { return r.ID != "" && r.Finished.IsZero() 
 func (r storedRun) incomplete() bool { return r.unfinished() || r.Stopped != "" || r.Withdrawn }
 
 func (r storedRun) failed() bool {
-	return slices.ContainsFunc(r.records, func(n upgrade.Record) bool { return n.State == upgrade.Failed })
+	return slices.ContainsFunc(r.records, func(n rollout.Record) bool { return n.State == rollout.Failed })
 }
 
 // leftNodes reports whether it has left a node failed or in the middle of its turn.
 func (r storedRun) leftNodes() bool {
-	return slices.ContainsFunc(r.records, func(n upgrade.Record) bool {
-		return !slices.Contains([]upgrade.State{upgrade.Pending, upgrade.Upgraded, upgrade.Held}, n.State) && !slices.Contains(r.Excluded, n.Node)
+	return slices.ContainsFunc(r.records, func(n rollout.Record) bool {
+		return !slices.Contains([]rollout.State{rollout.Pending, rollout.Upgraded, rollout.Held}, n.State) && !slices.Contains(r.Excluded, n.Node)
 	})
 }
 
 // changes returns what it gives its nodes. Of a config change, only the nodes that it has begun with are known.
 func (r storedRun) changes() stopped {
-	what := stopped{kind: rollout.Of(r.Software), values: map[string][]string{}}
+	what := stopped{kind: kinds.Of(r.Software), values: map[string][]string{}}
 	for _, n := range r.records {
 		if n.Values != "" {
 			what.values[n.Node] = strings.Fields(n.Values)
@@ -61,7 +61,7 @@ func (r storedRun) changes() stopped {
 	}
 	shared := what.allValues()
 	if len(shared) == 0 {
-		shared = []string{rollout.VersionValue(r.Target.String())}
+		shared = []string{kinds.VersionValue(r.Target.String())}
 	}
 	for _, m := range r.Approved.Machines {
 		if len(m.Changes) > 0 && what.values[m.Node] == nil {
@@ -156,7 +156,7 @@ func (ro *rolloutRunner) upgradeFor(ctx context.Context, g source.Generation, ru
 	if err != nil {
 		return nil, err
 	}
-	return ro.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: run.Cluster, Config: run.Software == upgrade.SoftwareConfig}, g)
+	return ro.newUpgrade(ctx, l, web.UpgradeRequest{Cluster: run.Cluster, Config: run.Software == rollout.SoftwareConfig}, g)
 }
 
 // withdraw returns the title of the rollout. Its entry in the history stays as it is.
@@ -167,7 +167,7 @@ func (ro *rolloutRunner) withdraw(ctx context.Context, g source.Generation, u Up
 	if _, err := u.Withdraw(ctx, run.ID); err != nil {
 		return "", err
 	}
-	title := rollout.Fill(rollout.Of(run.Software).Title, "{cluster}", run.Cluster, "{to}", run.Target.String())
+	title := kinds.Fill(kinds.Of(run.Software).Title, "{cluster}", run.Cluster, "{to}", run.Target.String())
 	if run.unfinished() {
 		ro.events.announce(run.Cluster, run.ID, lifecycle.Pending, "the "+title+" has ended, because the inventory no longer asks for it", nil)
 	}

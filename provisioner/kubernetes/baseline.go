@@ -8,8 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/talos-provision/provision/internal/cluster/operators"
-	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/provisioner/kubernetes/operators"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // Workloads returns the calls with which a rollout keeps the applications of a node available.

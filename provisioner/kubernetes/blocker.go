@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/talos-provision/provision/internal/cluster/operators"
+	"github.com/talos-provision/provision/provisioner/kubernetes/operators"
 )
 
 // Blocker is a pod that prevents the drain of its node.

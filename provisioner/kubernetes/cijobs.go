@@ -6,8 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/talos-provision/provision/internal/cluster/operators"
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/kubernetes/operators"
 )
 
 // drainsPerJob makes the default time for a CI job one hour, which is also GitLab's limit for one.

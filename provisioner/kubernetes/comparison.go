@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // comparison is one look at the workloads of a baseline. Its requests depend only on these, and not on the cluster's size.

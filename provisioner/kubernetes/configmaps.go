@@ -8,15 +8,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/siderolabs/talos/pkg/machinery/constants"
-
-	"github.com/talos-provision/provision/internal/cluster/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
 )
 
 // annotationDataChanged is when a manifest step last changed the data of a ConfigMap. It is written together with the data, so

@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/talos-provision/provision/internal/cluster/operators"
-	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/provisioner/kubernetes/operators"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // placement sums up the pods of a workload, so that those of a large cluster are never in memory together.

@@ -14,7 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // DrainOptions are the options of Drain. A drain never evicts static pods and pods of a DaemonSet, and

@@ -9,8 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/talos-provision/provision/internal/cluster/operators"
-	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/provisioner/kubernetes/operators"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 func TestAFailedDrainSaysWhatKeepsATerminatingPod(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/talos-provision/provision/internal/cluster/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
 )
 
 // mostExaminedPods bounds the requests for a DaemonSet that crashes on every node.

@@ -11,9 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/talos-provision/provision/internal/cluster/operators"
-	"github.com/talos-provision/provision/internal/cluster/workloads"
 	"github.com/talos-provision/provision/inventory/maintenance"
+	"github.com/talos-provision/provision/provisioner/kubernetes/operators"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 func (u workloadClient) ReadStorage(ctx context.Context, own maintenance.Checks) workloads.Storage {

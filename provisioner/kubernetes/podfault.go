@@ -11,7 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/talos-provision/provision/internal/cluster/systempods"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
 )
 
 const (

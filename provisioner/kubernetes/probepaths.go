@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/talos-provision/provision/internal/cluster/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
 )
 
 // pathProgram tries all paths at once, and prints those that fail. It is Perl, because the kubelet's slim image has no other

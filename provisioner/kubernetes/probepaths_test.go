@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/cluster/podprobe"
-	"github.com/talos-provision/provision/internal/cluster/workloads"
-	"github.com/talos-provision/provision/internal/config/scheduling"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/podprobe"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
 )
 
 func pathTo(name string, listener net.Listener) podprobe.Path {

@@ -15,8 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/talos-provision/provision/internal/cluster/operators"
-	"github.com/talos-provision/provision/internal/cluster/workloads"
+	"github.com/talos-provision/provision/provisioner/kubernetes/operators"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // workload is the controller of pods.

@@ -8,7 +8,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/fields"
 
-	"github.com/talos-provision/provision/internal/cluster/operators"
+	"github.com/talos-provision/provision/provisioner/kubernetes/operators"
 )
 
 // snapshot has the objects that decide about evictions, at one moment.

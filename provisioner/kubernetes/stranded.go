@@ -10,8 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/talos-provision/provision/internal/cluster/workloads"
-	"github.com/talos-provision/provision/internal/config/scheduling"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
 )
 
 func (u workloadClient) FindStranded(ctx context.Context, changes map[string]scheduling.Change) ([]workloads.Ref, error) {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/internal/safety/guard"
+	"github.com/talos-provision/provision/provisioner/safety/guard"
 )
 
 // Upgrader is a Cluster as package upgrade uses it.
@@ -18,10 +18,10 @@ type Upgrader struct {
 	Lease LockOptions
 }
 
-// Version implements upgrade.Kubernetes.
+// Version implements rollout.Kubernetes.
 func (u Upgrader) Version(ctx context.Context) (string, error) { return u.Cluster.ServerVersion(ctx) }
 
-// Nodes implements upgrade.Kubernetes.
+// Nodes implements rollout.Kubernetes.
 func (u Upgrader) Nodes(ctx context.Context) ([]guard.KubernetesNode, error) {
 	nodes, err := u.Cluster.Nodes(ctx)
 	if err != nil {
@@ -37,7 +37,7 @@ func (u Upgrader) Nodes(ctx context.Context) ([]guard.KubernetesNode, error) {
 	return found, nil
 }
 
-// CheckDrains implements upgrade.Kubernetes.
+// CheckDrains implements rollout.Kubernetes.
 func (u Upgrader) CheckDrains(ctx context.Context) (all, unevictable map[string][]string, err error) {
 	blockers, err := u.Cluster.DrainChecks(ctx, u.Options)
 	all, unevictable = map[string][]string{}, map[string][]string{}
@@ -52,12 +52,12 @@ func (u Upgrader) CheckDrains(ctx context.Context) (all, unevictable map[string]
 	return all, unevictable, err
 }
 
-// Cordon implements upgrade.Kubernetes.
+// Cordon implements rollout.Kubernetes.
 func (u Upgrader) Cordon(ctx context.Context, node, run, reason string) (bool, error) {
 	return u.Cluster.Cordon(ctx, node, run, reason)
 }
 
-// Uncordon implements upgrade.Kubernetes.
+// Uncordon implements rollout.Kubernetes.
 func (u Upgrader) Uncordon(ctx context.Context, node string) error {
 	return u.Cluster.Uncordon(ctx, node)
 }
@@ -76,7 +76,7 @@ func (u Upgrader) ProbeKubelet(ctx context.Context, node string) error {
 	return nil
 }
 
-// Drain implements upgrade.Kubernetes.
+// Drain implements rollout.Kubernetes.
 func (u Upgrader) Drain(ctx context.Context, node string, timeout time.Duration, progress func(string)) error {
 	return u.Cluster.Drain(ctx, node, u.drainOptions(timeout, progress))
 }
@@ -88,7 +88,7 @@ func (u Upgrader) drainOptions(timeout time.Duration, progress func(string)) Dra
 	return o
 }
 
-// Attached implements upgrade.Kubernetes.
+// Attached implements rollout.Kubernetes.
 func (u Upgrader) Attached(ctx context.Context, node string) ([]string, error) {
 	volumes, err := u.Cluster.Attached(ctx, node)
 	if errors.Is(err, ErrForbidden) {

@@ -16,9 +16,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/talos-provision/provision/e2e/kubeapi"
-	"github.com/talos-provision/provision/internal/cluster/workloads"
-	"github.com/talos-provision/provision/internal/testutil/kubeapps"
+	"github.com/talos-provision/provision/e2e/support/kubeapps"
 	"github.com/talos-provision/provision/provisioner/kubernetes"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads"
 )
 
 // rack is a namespace with three nodes of its own. The first one has its turn.

@@ -12,9 +12,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 
-	"github.com/talos-provision/provision/internal/config/rotation"
-	"github.com/talos-provision/provision/internal/util/memo"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"github.com/talos-provision/provision/internal/config/nics"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig/nics"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/config/nics"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/nics"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

@@ -3,7 +3,7 @@ package machineconfig
 import (
 	"regexp"
 
-	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
 )
 

@@ -7,10 +7,10 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/config/versions"
-	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/talos/versions"
 )
 
 // extraArgs is a place with the flags of a component.

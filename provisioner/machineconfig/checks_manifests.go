@@ -6,8 +6,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/config/manifest"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/talos/manifest"
 )
 
 var inlineManifestPlaces = []place{at(mainKind, "cluster.inlineManifests.contents"), at("KubeInlineManifestConfig", "manifest")}

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/talos/versions"
 )
 
 // imageFinding is a finding about the images that one file gives the same version.

@@ -17,9 +17,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/config/versions"
-	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/inventory/release"
 	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/talos/versions"
 )
 
 // Cluster describes a cluster whose configs are to be generated.

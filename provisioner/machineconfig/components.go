@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/config/versions"
 	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/talos/versions"
 )
 
 // componentImages has the places of each image of Kubernetes, up to Talos 1.13 and since 1.14. Its order is

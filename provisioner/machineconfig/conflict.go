@@ -10,9 +10,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/config/patches"
-	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/advice"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
 // documentsMark is a kind that every config has which was generated with the documents of Talos 1.14.

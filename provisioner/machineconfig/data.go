@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/input/secret"
-	"github.com/talos-provision/provision/internal/util/memo"
+	"github.com/talos-provision/provision/internal/memo"
+	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
 

@@ -18,8 +18,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/inventory"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // RunningNode is a node with the config that it runs.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/config/rotation"
-	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 )
 
 // ImportSecrets returns the secrets bundle of some control planes with the secrets that they run, and the names of those that it

@@ -9,9 +9,9 @@ import (
 
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
-	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 )
 
 // The stages of a stagedSite.

@@ -7,7 +7,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // AutoHostnameLabel marks an adopted node whose config has no hostname, so that the patch which names new nodes skips it.

@@ -5,7 +5,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // markIdle marks each elected value that has no effect on any of the nodes that have it.

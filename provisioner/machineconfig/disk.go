@@ -1,6 +1,7 @@
 package machineconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,10 +14,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
-	"cmp"
-
-	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/talos/diskinfo"
 )
 
 // ErrInstallDisk means that it is not certain on which disk Talos would be installed.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/talos/diskinfo"
 )
 
 // list formats disks for a person, and marks the matching ones.

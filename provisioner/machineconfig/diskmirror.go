@@ -10,9 +10,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/talos/diskinfo"
 )
 
 // Talos creates the array of a RAIDArrayConfig once it has the config, and the installation waits for it. So the disks

@@ -8,10 +8,9 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
-
-	"github.com/talos-provision/provision/internal/config/rotation"
-	"github.com/talos-provision/provision/internal/config/scheduling"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // Key is a key that differs between two configs. It has no value, because any value may be secret (I9).

@@ -6,8 +6,8 @@ import (
 
 	networkpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/network"
 
-	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 func TestEveryEditOfALinkIsWatchedAndNamesTheNICsThatLoseDHCP(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/inventory"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // livePart returns the wanted config with the running values wherever a change needs a reboot. before and after are

@@ -5,8 +5,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/internal/input"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // effectiveSide returns a config with its effective settings. The documents of its tree must not be changed.

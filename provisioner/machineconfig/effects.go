@@ -7,9 +7,8 @@ import (
 	"sync"
 	"unicode"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
-
-	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // rule is a row of the table of effects.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/config/scheduling"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
 )
 
 // breakage is something that the running cluster depends on.

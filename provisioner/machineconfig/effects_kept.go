@@ -5,7 +5,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // Talos only writes the settings of a link that its config states, so the kernel keeps one that is removed (syncLink in

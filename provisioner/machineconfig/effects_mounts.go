@@ -3,7 +3,7 @@ package machineconfig
 import (
 	"slices"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // mountChanged holds if a mount path goes from one kind of volume to another.

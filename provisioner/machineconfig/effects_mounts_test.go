@@ -7,7 +7,7 @@ import (
 
 	blockpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/block"
 
-	"github.com/talos-provision/provision/internal/config/canonical"
+	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 func TestAVolumeOnlyBreaksIfItsMountPathIsLostOrGetsAnotherDevice(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // EffectTables returns the table of effects as Markdown, with a section for each effect.

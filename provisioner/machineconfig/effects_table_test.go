@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // machinery keeps its registry internal, and its JSON schema lacks the deprecated fields.

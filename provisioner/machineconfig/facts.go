@@ -5,8 +5,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/provisioner/talos"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // facts are values that are read from a config. Missing and malformed values are empty.

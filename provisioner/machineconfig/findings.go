@@ -11,10 +11,10 @@ import (
 
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
-	"github.com/talos-provision/provision/internal/config/rotation"
-	"github.com/talos-provision/provision/internal/input/secret"
-	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 	"github.com/talos-provision/provision/provisioner/talos"
 )
 

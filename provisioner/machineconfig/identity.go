@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 )
 
 // Identity returns what no other cluster should have. It is empty if the config cannot be read.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/talos-provision/provision/internal/input"
 	"github.com/talos-provision/provision/internal/input/yamlhint"
-	"github.com/talos-provision/provision/internal/util/memo"
+	"github.com/talos-provision/provision/internal/memo"
 )
 
 // invisibles spares searching a shared file once more for each node.

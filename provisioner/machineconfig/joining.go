@@ -3,7 +3,7 @@ package machineconfig
 import (
 	"slices"
 
-	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 )
 
 // apiCAs are the CAs that every node has, and that `talosctl rotate-ca` replaces.

@@ -11,9 +11,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 
-	"github.com/talos-provision/provision/internal/config/rotation"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
 )
 
 func TestI25AControlPlaneJoinsWithExactlyTheSecretsThatAMemberCouldGet(t *testing.T) {

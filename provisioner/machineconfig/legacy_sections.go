@@ -6,9 +6,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 
-	"github.com/talos-provision/provision/internal/config/legacy"
-	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/legacy"
+	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
 // withLegacySections replaces the documents of a node's legacySections with the keys that the last contract without those

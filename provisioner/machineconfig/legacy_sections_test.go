@@ -10,8 +10,8 @@ import (
 	networkpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/network"
 	"gopkg.in/yaml.v3"
 
-	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // networks are all kinds of network that the inventory can describe.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/util/memo"
+	"github.com/talos-provision/provision/internal/memo"
 	"github.com/talos-provision/provision/inventory"
 )
 

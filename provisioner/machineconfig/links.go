@@ -10,7 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // links is what a config says about cards, VLANs, bonds and bridges.

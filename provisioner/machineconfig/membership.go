@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // Membership is what a config says about how its node is found in its cluster.

@@ -19,9 +19,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
-	"github.com/talos-provision/provision/internal/config/legacy"
 	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/legacy"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // nodePatch returns a patch template with what differs between nodes. Kernel arguments only apply

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/inventory"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
 // layeredSite returns the site of initialized on Talos 1.14. Names of patches and their texts alternate.

@@ -6,7 +6,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // Pending is a key whose new value a node has, but which has had no effect yet (I21). It has no value (I9).

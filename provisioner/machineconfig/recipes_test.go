@@ -15,8 +15,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/config/patches"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
 // initialized returns a site like that of `cluster init`, with the control plane n1 and the workers n2 and n3. The paths of
@@ -146,7 +146,7 @@ func TestEveryRecipeIsTestedAndInTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	folder := os.DirFS("../../internal/config/patches/recipes")
+	folder := os.DirFS("patches/recipes")
 	if err := fs.WalkDir(folder, ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err

@@ -8,10 +8,10 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
-	"github.com/talos-provision/provision/internal/config/scheduling"
 	"github.com/talos-provision/provision/internal/input"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/scheduling"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // Mark is a label of a Node, or a taint if it has an Effect. Its key and value may be confidential.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/internal/testutil/stopwatch"
+	"github.com/talos-provision/provision/e2e/support/stopwatch"
 	"github.com/talos-provision/provision/inventory"
 )
 

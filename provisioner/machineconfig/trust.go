@@ -7,8 +7,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
-	"github.com/talos-provision/provision/internal/config/rotation"
+	"github.com/talos-provision/provision/provisioner/machineconfig/rotation"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // trustPlaces has the places of each secret in the canonical form: what issues, its private key, and what else is accepted.

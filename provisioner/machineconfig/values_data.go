@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/secret"
 	"github.com/talos-provision/provision/inventory"
 )
 

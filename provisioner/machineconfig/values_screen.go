@@ -9,8 +9,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	effective "github.com/talos-provision/provision/internal/config/canonical"
-	"github.com/talos-provision/provision/internal/util/memo"
+	"github.com/talos-provision/provision/internal/memo"
+	effective "github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // screen decides which values of two configs may be shown. What is not known to be public is secret (I9).

@@ -3,7 +3,7 @@ package machineconfig
 import (
 	"fmt"
 
-	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/inventory/release"
 )
 
 // newestKnown is the minor version of the Talos library in use.

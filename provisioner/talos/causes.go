@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/logline"
+	"github.com/talos-provision/provision/internal/wording/logline"
 )
 
 // FailureCauses returns the last error of the container runtime if that does not work, or else of each static pod that has

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // Problems with the client certificate of a talosconfig, for errors.Is.

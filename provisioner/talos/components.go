@@ -17,7 +17,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/stdpatches"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 
-	"github.com/talos-provision/provision/internal/config/canonical"
+	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // Component is a part of Kubernetes whose image is in the machine config.

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/talos-provision/provision/internal/util/logline"
+	"github.com/talos-provision/provision/internal/wording/logline"
 )
 
 // podDefinition is the part of a static pod by which its containers are judged.

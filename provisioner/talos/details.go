@@ -10,8 +10,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/meta"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
-	"github.com/talos-provision/provision/internal/config/canonical"
 	"github.com/talos-provision/provision/inventory/schematic"
+	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // Details describe how a node was installed and booted, as far as this matters for an upgrade.

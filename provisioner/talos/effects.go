@@ -18,7 +18,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
-	"github.com/talos-provision/provision/internal/util/logline"
+	"github.com/talos-provision/provision/internal/wording/logline"
 )
 
 // Effects are what a node has made of its active config. Values that a version does not report are empty.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/logline"
+	"github.com/talos-provision/provision/internal/wording/logline"
 )
 
 // errorLogs have the forms of the logs of a real node, and their last errors.

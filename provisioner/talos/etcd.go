@@ -10,7 +10,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 
-	"github.com/talos-provision/provision/internal/backup/etcdsnapshot"
+	"github.com/talos-provision/provision/provisioner/talos/etcdsnapshot"
 )
 
 // Member is a member of a cluster's etcd.

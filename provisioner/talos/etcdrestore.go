@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/talos-provision/provision/internal/config/canonical"
+	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // KubernetesCAs returns the certificates of the issuing and the accepted Kubernetes CAs in a node's machine config, as PEM.

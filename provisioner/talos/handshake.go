@@ -14,7 +14,7 @@ import (
 	"github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"github.com/talos-provision/provision/internal/util/dialonce"
+	"github.com/talos-provision/provision/internal/memo/dialonce"
 )
 
 // peer is what a TLS handshake shows about a server.

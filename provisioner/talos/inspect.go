@@ -17,7 +17,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
-	"github.com/talos-provision/provision/internal/cluster/machinestatus"
+	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 // bootIDPath contains an ID that the kernel creates at each boot.

@@ -10,8 +10,8 @@ import (
 	"github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
-	"github.com/talos-provision/provision/internal/config/canonical"
-	"github.com/talos-provision/provision/internal/util/memo"
+	"github.com/talos-provision/provision/internal/memo"
+	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // Certificate is the end of a certificate on which a cluster depends.

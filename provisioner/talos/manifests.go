@@ -13,7 +13,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/redactable"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 
-	"github.com/talos-provision/provision/internal/config/manifest"
+	"github.com/talos-provision/provision/provisioner/talos/manifest"
 )
 
 // MissingManifestsError says that a control plane lacks manifests that its machine config names. Talos

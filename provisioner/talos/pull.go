@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/talos-provision/provision/internal/cluster/machinestatus"
+	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 // pullTimeout limits a pull. The node itself gives up after 20 min.

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/talos-provision/provision/internal/input/secret"
+	"github.com/talos-provision/provision/internal/secret"
 )
 
 const (

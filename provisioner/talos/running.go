@@ -3,8 +3,8 @@ package talos
 import (
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/machinestatus"
 	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 // Running is what a configured node reports to its administrator. Values that a version does not

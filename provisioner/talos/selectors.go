@@ -15,7 +15,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 
-	"github.com/talos-provision/provision/internal/config/canonical"
+	"github.com/talos-provision/provision/provisioner/talos/canonical"
 )
 
 // Hardware returns the links, disks and volumes of a configured node, as its selectors see them. It needs the role os:admin.

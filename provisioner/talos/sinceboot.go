@@ -12,7 +12,7 @@ import (
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
 
-	"github.com/talos-provision/provision/internal/util/memo"
+	"github.com/talos-provision/provision/internal/memo"
 )
 
 // readyLine is logged once in a boot (siderolabs/talos, controllers/runtime/machine_status.go).

@@ -12,8 +12,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
-	"github.com/talos-provision/provision/internal/cluster/machinestatus"
-	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/talos/machinestatus"
 )
 
 // This file reads what holds up a boot.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/api/storage"
 
-	"github.com/talos-provision/provision/internal/util/release"
+	"github.com/talos-provision/provision/inventory/release"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/util/sudo"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/system/sudo"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // sudoHeader has the user behind sudo. It only counts on the socket, where the kernel says who sends it.

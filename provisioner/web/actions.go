@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 func (s *Server) plan(c *call, r RunRequest) (PlanAnswer, error) {

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/sudo"
+	"github.com/talos-provision/provision/internal/system/sudo"
 )
 
 // Client uses the API of a daemon. It is safe for concurrent use. Its errors are *Error values:

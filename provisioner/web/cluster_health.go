@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/diagnosis"
-	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 )
 
 // ClusterStatus is the health of a whole cluster. Drift is no part of it.

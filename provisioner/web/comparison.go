@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/pending"
 	"github.com/talos-provision/provision/inventory/schematic"
 	"github.com/talos-provision/provision/provisioner/machineconfig"
+	"github.com/talos-provision/provision/provisioner/state/pending"
 )
 
 // Comparison says how the running nodes of a cluster differ from the inventory.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/diagnosis"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 )
 
 // ConditionStatus sums up a Condition.
@@ -143,7 +143,7 @@ func (s Suspension) Blocker() Blocker {
 		b.Step = advice.Restore.Of(s.Cluster).Run().Noting("finish its etcd restore first")
 	} else if s.Kind != "" {
 		b.Step.Text = "a running daemon ends this by itself once the inventory no longer asks any node for the stopped " +
-			cmp.Or(rollout.Of(s.Kind).Version, "config values") + "; without one, resume also after a revert"
+			cmp.Or(kinds.Of(s.Kind).Version, "config values") + "; without one, resume also after a revert"
 	}
 
 	b.Hint = b.Step.Text

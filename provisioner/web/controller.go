@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/cluster/pending"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/pending"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // Controller is the daemon behind the API. Its methods are called concurrently. Caller(ctx) returns

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/advice"
 )
 
 // Code is the class of an error. The codes are stable, so that programs can use them.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/internal/testutil/clitest"
+	"github.com/talos-provision/provision/e2e/support/clitest"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // handler answers a call, by answer or by write.

@@ -6,9 +6,9 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/talos-provision/provision/internal/config/diskinfo"
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/provisioner/talos/diskinfo"
 )
 
 // Table is a table for people. Its cells come from a machine, so whoever shows them escapes them.

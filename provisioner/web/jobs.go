@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/url"
 
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // Job is an installation, a rollout, a removal or a restore.

@@ -3,7 +3,7 @@ package web
 import (
 	"context"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/provisioner/state/record"
 )
 
 // readFallbacks returns those of each cluster's newest rollout.

@@ -3,7 +3,7 @@ package web
 import (
 	"context"
 
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // Outlets returns what is known about the outlets of power drivers.

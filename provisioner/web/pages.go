@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // pagePolicy allows the dashboard's pages to load their own files only, and no inline scripts.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/talos-provision/provision/internal/util/platform"
+	"github.com/talos-provision/provision/internal/system/platform"
 )
 
 // peer is what a connection itself says about its other end.

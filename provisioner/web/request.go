@@ -15,8 +15,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/talos-provision/provision/internal/util/wording"
-	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/job/install"
 )
 
 // request is the body of a call: a struct of plain values.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/record"
+	"github.com/talos-provision/provision/provisioner/state/record"
 )
 
 // PendingRestores is what etcd restores have left to do.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/diagnosis"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 )
 
 // NodeStatus is what is true of a node now. What its last job did is in its record.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // maxStreams is the default of Options.MaxStreams.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // Suspension forbids a daemon to work on a cluster by itself. A cluster may have several.
@@ -38,7 +38,7 @@ var suspensionCauses = map[string]string{
 
 // Text says which cluster is suspended, and why.
 func (s Suspension) Text() string {
-	text := cmp.Or(s.Cluster, "every cluster") + rollout.IsSuspended + cmp.Or(suspensionCauses[s.Cause], "("+s.Cause+")")
+	text := cmp.Or(s.Cluster, "every cluster") + kinds.IsSuspended + cmp.Or(suspensionCauses[s.Cause], "("+s.Cause+")")
 	if s.By != "" {
 		text += " (" + s.By + ")"
 	}
@@ -59,7 +59,7 @@ func (s Suspension) Remedy(resume string) string {
 	}
 	text := "the daemon installs, upgrades and configures nothing there until `" + resume + "`"
 	if s.Kind != "" {
-		text += ", or until the inventory no longer asks any node for the stopped " + cmp.Or(rollout.Of(s.Kind).Version, "config values")
+		text += ", or until the inventory no longer asks any node for the stopped " + cmp.Or(kinds.Of(s.Kind).Version, "config values")
 	}
 	return text
 }

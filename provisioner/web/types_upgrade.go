@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
 )
 
 // FromInventory as the version of Kubernetes in a request means the version in the inventory.
@@ -83,7 +83,7 @@ func (r UpgradeRequest) Kind() (string, error) {
 		}
 	}
 	if len(named) > 1 {
-		return named[0], Invalid(fmt.Errorf("one request cannot be both the %s and the %s: omit --to or --kubernetes, and run one after the other", rollout.Of(named[0]).Noun, rollout.Of(named[1]).Noun), "")
+		return named[0], Invalid(fmt.Errorf("one request cannot be both the %s and the %s: omit --to or --kubernetes, and run one after the other", kinds.Of(named[0]).Noun, kinds.Of(named[1]).Noun), "")
 	}
 	return cmp.Or(named...), nil
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // Wait waits for the end of a run, even if the daemon is restarted meanwhile. It returns an error if

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // WipeRequest contains the flags of `provision wipe`.

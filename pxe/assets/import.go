@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // ImportOptions describe files whose path does not say what they are.

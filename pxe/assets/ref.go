@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // maxVersion keeps a path component far below NAME_MAX.

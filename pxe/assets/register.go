@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 	"github.com/talos-provision/provision/inventory/schematic"
 )
 

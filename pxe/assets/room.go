@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/talos-provision/provision/internal/util/platform"
+	"github.com/talos-provision/provision/internal/system/platform"
 )
 
 // maxFile limits the size of a boot file, in bytes. The largest real ones are ISOs with many

@@ -13,7 +13,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // transientError marks failures that may pass.

@@ -3,7 +3,7 @@ package dhcp
 import (
 	"fmt"
 
-	"github.com/talos-provision/provision/pxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
 )
 
 // Class is the kind of a DHCP client.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
-	"github.com/talos-provision/provision/internal/testutil/stopwatch"
+	"github.com/talos-provision/provision/e2e/support/stopwatch"
 )
 
 // consecutive returns n addresses from the first one on.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
 
-	"github.com/talos-provision/provision/internal/util/dhcpsocket"
+	"github.com/talos-provision/provision/pxe/dhcp/dhcpsocket"
 )
 
 const (

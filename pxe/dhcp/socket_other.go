@@ -5,7 +5,7 @@ package dhcp
 import (
 	"os"
 
-	"github.com/talos-provision/provision/internal/util/platform"
+	"github.com/talos-provision/provision/internal/system/platform"
 )
 
 // The server needs the packet sockets of Linux.

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/talos-provision/provision/internal/util/platform"
+	"github.com/talos-provision/provision/internal/system/platform"
 )
 
 // ackPoll is how often the kernel is asked for acknowledgements.

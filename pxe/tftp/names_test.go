@@ -5,7 +5,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/talos-provision/provision/pxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
 )
 
 func TestResolve(t *testing.T) {

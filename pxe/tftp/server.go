@@ -19,7 +19,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/time/rate"
 
-	"github.com/talos-provision/provision/pxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
 )
 
 // Server serves TFTP on one well-known port. Call New, Listen and Serve in this order.

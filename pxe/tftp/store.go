@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/pxe/bootfile"
+	"github.com/talos-provision/provision/pxe/ipxe/bootfile"
 )
 
 // largestFile limits the memory for one file. iPXE binaries have about 1 MB.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // recorder is a terminal that keeps what is written to it.

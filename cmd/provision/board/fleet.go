@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/wording"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // Node is what a board shows of a node.
@@ -54,7 +54,7 @@ const (
 func rank(state string) int { return stored(state).Rank() }
 
 // stored returns the state behind a label. Each kind of rollout has its own words for some states.
-func stored(label string) lifecycle.State { return lifecycle.State(rollout.State(label)) }
+func stored(label string) lifecycle.State { return lifecycle.State(kinds.State(label)) }
 
 // done returns true if the node has reached the goal of its run.
 func (n Node) done() bool {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // I11: whoever watches sees who holds a node and why, also after the next event, until

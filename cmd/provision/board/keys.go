@@ -6,7 +6,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
-	"github.com/talos-provision/provision/cmd/provision/shown"
+	"github.com/talos-provision/provision/internal/wording/shown"
 )
 
 // action is what a key needs from outside the model.

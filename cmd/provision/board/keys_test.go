@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // many is a model of so many nodes that are at work.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/cmd/provision/shown"
+	"github.com/talos-provision/provision/internal/wording/shown"
 )
 
 // paneView returns the lines of the open pane, from the line to which it has been scrolled.

@@ -5,7 +5,7 @@ import (
 
 	"charm.land/lipgloss/v2"
 
-	"github.com/talos-provision/provision/cmd/provision/shown"
+	"github.com/talos-provision/provision/internal/wording/shown"
 )
 
 // Clean returns text from a machine on one line and without control characters, as a cell of the board

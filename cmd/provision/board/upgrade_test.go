@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 func TestANodeOfAnUpgradeIsDoneWhenItIsUpgraded(t *testing.T) {

@@ -3,7 +3,7 @@ package settings
 import (
 	"path/filepath"
 
-	"github.com/talos-provision/provision/internal/backup"
+	"github.com/talos-provision/provision/provisioner/job/backup"
 )
 
 // Backups returns the section backup with its default folder, which provision.service can write.

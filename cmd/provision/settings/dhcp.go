@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/util/setting"
+	"github.com/talos-provision/provision/internal/input/setting"
 	"github.com/talos-provision/provision/pxe/dhcp"
 )
 

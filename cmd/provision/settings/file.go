@@ -7,13 +7,13 @@ import (
 	"os"
 	"time"
 
-	"github.com/talos-provision/provision/internal/backup"
-	"github.com/talos-provision/provision/internal/safety/outlet"
-	"github.com/talos-provision/provision/internal/util/setting"
+	"github.com/talos-provision/provision/internal/input/setting"
 	"github.com/talos-provision/provision/provisioner/daemon"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/job/backup"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/safety/outlet"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // DefaultFile is read if no flag names a file. If it does not exist, PackageFile is read.

@@ -3,8 +3,8 @@ package settings
 import (
 	"net/http"
 
-	"github.com/talos-provision/provision/internal/util/owner"
-	"github.com/talos-provision/provision/internal/util/setting"
+	"github.com/talos-provision/provision/internal/input/setting"
+	"github.com/talos-provision/provision/internal/system/owner"
 	"github.com/talos-provision/provision/pxe/assets"
 )
 

@@ -15,8 +15,8 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/internal/input/setting"
 	"github.com/talos-provision/provision/internal/input/yamlhint"
-	"github.com/talos-provision/provision/internal/util/setting"
 	"github.com/talos-provision/provision/inventory/maintenance"
 )
 

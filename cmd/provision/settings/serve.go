@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/talos-provision/provision/internal/safety/reach"
-	"github.com/talos-provision/provision/internal/util/setting"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/internal/input/setting"
+	"github.com/talos-provision/provision/provisioner/safety/allowlist"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // Admin describes the admin API of a daemon.
@@ -211,7 +211,7 @@ func (c *Serve) check() error {
 	if c.Git.URL == "" && (c.Git.Branch != "" || len(c.Git.VerifyKeys) > 0) {
 		return setting.Errorf("serve.git", " has no url")
 	}
-	if err := reach.Allowed(c.Git.Allow).Check(); err != nil {
+	if err := allowlist.Allowed(c.Git.Allow).Check(); err != nil {
 		return setting.Below("serve.git.allow.", err)
 	}
 	return nil

@@ -8,8 +8,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/util/platform"
-	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/internal/system/platform"
+	"github.com/talos-provision/provision/provisioner/job/install"
 	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/pxe"
 	"github.com/talos-provision/provision/pxe/dhcp"

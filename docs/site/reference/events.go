@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // eventsPage is the template of the page.
@@ -119,14 +119,14 @@ func Events(root string) ([]byte, error) {
 		Backups         []Constant
 		Causes, DHCP    []term
 	}
-	record, failure := filepath.Join(root, "provisioner/store/record.go"), filepath.Join(root, "provisioner/install/failure.go")
+	record, failure := filepath.Join(root, "provisioner/state/store/record.go"), filepath.Join(root, "provisioner/job/install/failure.go")
 	var errEvent, errProgress, errCauses, errDHCP, errBackups error
 	page.Event, errEvent = Fields(record, "Event")
 	page.Progress, errProgress = Fields(record, "Progress")
 	page.Causes, errCauses = terms(failure, "Cause", "hints")
 	page.DHCP, errDHCP = terms(filepath.Join(root, "pxe/dhcp/problem.go"), "ProblemKind", "")
-	page.Backups, errBackups = Constants(filepath.Join(root, "provisioner/lifecycle/backup.go"), "State")
-	states, errStates := Constants(filepath.Join(root, "provisioner/lifecycle/states.go"), "State")
+	page.Backups, errBackups = Constants(filepath.Join(root, "provisioner/state/lifecycle/backup.go"), "State")
+	states, errStates := Constants(filepath.Join(root, "provisioner/state/lifecycle/states.go"), "State")
 	if err := errors.Join(errEvent, errProgress, errCauses, errDHCP, errBackups, errStates); err != nil {
 		return nil, err
 	}

@@ -47,15 +47,15 @@ var limits = []struct {
 	{"provisioner/web/stream.go", "maxStreams", number},
 	{"provisioner/web/limit.go", "loginPause", duration},
 	{"inventory/finding_limit.go", "maxPerFile", number},
-	{"internal/input/secret/command.go", "maxOutput", size},
+	{"internal/secret/command.go", "maxOutput", size},
 	{"bmc/transport.go", "maxBody", size},
 	{"bmc/system.go", "maxMembers", number},
 	{"provisioner/web/client.go", "maxAnswer", size},
 	{"provisioner/web/limit.go", "loginBurst", number},
 	{"provisioner/web/session.go", "maxSessions", number},
-	{"provisioner/store/history.go", "historyLength", number},
-	{"provisioner/store/unknown.go", "maxUnknown", number},
-	{"provisioner/upgrade/custom/program.go", "maxLines", number},
+	{"provisioner/state/store/history.go", "historyLength", number},
+	{"provisioner/state/store/unknown.go", "maxUnknown", number},
+	{"provisioner/safety/hooks/program.go", "maxLines", number},
 }
 
 func number(n int64) string {

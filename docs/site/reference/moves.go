@@ -3,7 +3,7 @@ package reference
 import (
 	"fmt"
 
-	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/job/install"
 )
 
 const movesPage = `# State transitions

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/config/patches"
+	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
 // In the texts of this page, ´ stands for a backtick.

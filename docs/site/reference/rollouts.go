@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
 )
 
 const rolloutsPage = `# Codes of refused and failed rollouts
@@ -36,24 +36,24 @@ A verdict is the rollout's outcome for one node. Every verdict except the first 
 
 // rollouts returns the page about reasons and verdicts, from the sources below root.
 func rollouts(root string) ([]byte, error) {
-	reasons, errReasons := terms(filepath.Join(root, "provisioner/upgrade/reason.go"), "Code", "")
-	verdicts, errVerdicts := terms(filepath.Join(root, "provisioner/upgrade/verdict.go"), "Verdict", "")
+	reasons, errReasons := terms(filepath.Join(root, "provisioner/job/rollout/reason.go"), "Code", "")
+	verdicts, errVerdicts := terms(filepath.Join(root, "provisioner/job/rollout/verdict.go"), "Verdict", "")
 	if err := errors.Join(errReasons, errVerdicts); err != nil {
 		return nil, err
 	}
-	scopes := map[upgrade.Scope]string{upgrade.ScopeRun: "the job", upgrade.ScopeNode: "the node", upgrade.ScopeNote: "nothing"}
+	scopes := map[rollout.Scope]string{rollout.ScopeRun: "the job", rollout.ScopeNode: "the node", rollout.ScopeNote: "nothing"}
 	blocks := map[string]string{}
 	for i, reason := range reasons {
-		finding := upgrade.Find(upgrade.Code(reason.Value), "", "")
+		finding := rollout.Find(rollout.Code(reason.Value), "", "")
 		reasons[i].Remedy = oneLine(finding.Hint)
 		blocks[reason.Value] = scopes[finding.Blocks]
 	}
 	for i, verdict := range verdicts {
-		if failure, advises := errors.AsType[advice.Adviser](upgrade.Failure(upgrade.Verdict(verdict.Value), "")); advises {
+		if failure, advises := errors.AsType[advice.Adviser](rollout.Failure(rollout.Verdict(verdict.Value), "")); advises {
 			verdicts[i].Remedy = oneLine(failure.Advise(advice.Subject{}))
 		}
-		if verdicts[i].Remedy == "" && verdict.Value != string(upgrade.VerdictUpgraded) {
-			return nil, fmt.Errorf("the verdict %q has no remedy: add one to remedies in provisioner/upgrade/verdict.go", verdict.Value)
+		if verdicts[i].Remedy == "" && verdict.Value != string(rollout.VerdictUpgraded) {
+			return nil, fmt.Errorf("the verdict %q has no remedy: add one to remedies in provisioner/job/rollout/verdict.go", verdict.Value)
 		}
 	}
 	return fill("rollouts", rolloutsPage, struct {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/e2e/fleet"
-	"github.com/talos-provision/provision/provisioner/install"
+	"github.com/talos-provision/provision/provisioner/job/install"
 )
 
 // latency is the time that the controller added to one step of the nodes' lives, in milliseconds.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // Cluster is a ready cluster with v1alpha1 configs. The tests leave it with one member of etcd.

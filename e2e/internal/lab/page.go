@@ -14,7 +14,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/internal/shown"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/testutil/userdocs"
+	"github.com/talos-provision/provision/e2e/support/userdocs"
 )
 
 // chart is a Helm chart for the reader's CNI.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/internal/testutil/userdocs"
+	"github.com/talos-provision/provision/e2e/support/userdocs"
 )
 
 // Check checks that out has each line that the page shows below a command, in any order. Columns may have

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/talos-provision/provision/internal/testutil/kubeapps"
+	"github.com/talos-provision/provision/e2e/support/kubeapps"
 )
 
 // The names of the attacher's objects. The product does not know its driver.

@@ -20,7 +20,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/talos-provision/provision/e2e/kubeapi"
-	"github.com/talos-provision/provision/internal/testutil/kubeapps"
+	"github.com/talos-provision/provision/e2e/support/kubeapps"
 )
 
 const (

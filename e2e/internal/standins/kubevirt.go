@@ -14,7 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
 
-	"github.com/talos-provision/provision/internal/testutil/kubeapps"
+	"github.com/talos-provision/provision/e2e/support/kubeapps"
 )
 
 // VMNamespace has the VMs.

@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/talos-provision/provision/internal/testutil/kubeapps"
+	"github.com/talos-provision/provision/e2e/support/kubeapps"
 )
 
 // RookNamespace has Rook's objects.

@@ -15,7 +15,7 @@ import (
 	"github.com/talos-provision/provision/bmc/redfishtest"
 	"github.com/talos-provision/provision/e2e/fleet"
 	"github.com/talos-provision/provision/e2e/internal/lab"
-	"github.com/talos-provision/provision/internal/config/patches"
+	"github.com/talos-provision/provision/provisioner/machineconfig/patches"
 )
 
 // StartTimeout limits each step of starting a cluster, on a busy host.

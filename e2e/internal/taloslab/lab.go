@@ -23,7 +23,7 @@ import (
 
 	"github.com/talos-provision/provision/e2e/internal/lab"
 	"github.com/talos-provision/provision/e2e/needs"
-	"github.com/talos-provision/provision/internal/testutil/s3server"
+	"github.com/talos-provision/provision/e2e/support/s3server"
 )
 
 const (

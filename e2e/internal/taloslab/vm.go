@@ -17,7 +17,7 @@ import (
 	"github.com/talos-provision/provision/e2e/needs"
 	"github.com/talos-provision/provision/e2e/qemu"
 	"github.com/talos-provision/provision/e2e/qemu/disk"
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 )
 
 // The hardware and the networks of a VM.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/internal/util/wording"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/internal/wording"
 )
 
 // commands writes the command lines that the pages propose. Its value is the flags that lead to this daemon.

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/backlog"
-	"github.com/talos-provision/provision/internal/cluster/condition"
-	"github.com/talos-provision/provision/internal/cluster/diagnosis"
-	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/provisioner/upgrade"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/status/backlog"
+	"github.com/talos-provision/provision/provisioner/status/condition"
+	"github.com/talos-provision/provision/provisioner/status/diagnosis"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -92,7 +92,7 @@ func (l *needList) addBlockers(now *snapshot, c commands) {
 	for _, one := range now.conditions {
 		for i, s := range condition.Arrange(one) {
 			kind := cmp.Or(causeKinds[s.Cause], blockerKinds[s.Code])
-			hasOwnRow := s.Reason == string(upgrade.CodeHeld) || s.Cause == diagnosis.InstallFailed // that of the hold, or of the failed nodes
+			hasOwnRow := s.Reason == string(rollout.CodeHeld) || s.Cause == diagnosis.InstallFailed // that of the hold, or of the failed nodes
 			if kind == (needKind{}) || hasOwnRow {
 				continue
 			}

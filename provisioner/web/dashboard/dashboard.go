@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/bmc"
-	"github.com/talos-provision/provision/internal/util/wording"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

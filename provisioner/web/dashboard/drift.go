@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
 	"github.com/talos-provision/provision/inventory/source"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -79,12 +79,12 @@ func driftOf(now *snapshot, cluster, node string) drift {
 		}
 		for j, n := range nodes {
 			differing[n.Node] = true
-			if rollout.Of(r.Kind).Version == rollout.TalosVersion { // no reboot is planned for a held node, and it needs one all the same
+			if kinds.Of(r.Kind).Version == kinds.TalosVersion { // no reboot is planned for a held node, and it needs one all the same
 				nodes[j].Reboots = max(n.Reboots, 1)
 			}
 		}
 		d.Rollouts = append(d.Rollouts, driftRollout{
-			Name: rollout.Of(r.Kind).Heading, Target: r.Target, Opens: r.Opens,
+			Name: kinds.Of(r.Kind).Heading, Target: r.Target, Opens: r.Opens,
 			Changes: changesOf(nodes), Obstacles: listOf(r.Obstacles), Notes: listOf(r.Notes),
 		})
 	}

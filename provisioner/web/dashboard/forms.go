@@ -6,8 +6,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -33,7 +33,7 @@ var notices = map[string]string{
 
 // noticeOf returns the message that the query of a page asks for, or "".
 func noticeOf(query url.Values) string {
-	if kind, known := rollout.Find(query.Get("kind")); known && query.Get("done") == "halted" {
+	if kind, known := kinds.Find(query.Get("kind")); known && query.Get("done") == "halted" {
 		return "Stopped. The cluster's page shows how to continue the " + kind.Noun + "."
 	}
 	return notices[query.Get("done")]

@@ -11,9 +11,9 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/talos-provision/provision/internal/input/bmcaddr"
-	"github.com/talos-provision/provision/internal/util/wording"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/inventory/bmcaddr"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // maxText is how many characters a line shows of a text from a machine or a URL.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 func TestANodesPageShowsDisksCardsAndTheTableOfItsError(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/cluster/condition"
-	"github.com/talos-provision/provision/internal/cluster/probe"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/status/condition"
+	"github.com/talos-provision/provision/provisioner/status/probe"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -63,7 +63,7 @@ func (p pastRow) Key() string { return elementID("p", p.Cluster, p.ID) }
 
 // Goal names the kind of work and its target.
 func (p pastRow) Goal() string {
-	switch kind, known := rollout.Find(p.Kind); {
+	switch kind, known := kinds.Find(p.Kind); {
 	case p.Target == "":
 		return p.What()
 	case kind.OneNode:

@@ -7,15 +7,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
 )
 
 func TestEveryRunOfTheHistoryOpens(t *testing.T) {
 	t.Parallel()
 	data, began := ofTwelve(), moment.Add(-time.Hour)
-	config := rollout.Of("config").Noun
+	config := kinds.Of("config").Noun
 	headings := map[string]store.Past{
 		"Installation to ready in k8s-prod":                       {Target: "ready"},
 		"Upgrade to v1.13.9 in k8s-prod":                          {Upgrade: true, Target: "v1.13.9"},

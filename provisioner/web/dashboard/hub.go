@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/state/store"
 )
 
 // hub tells live pages that there are new events. It reads the events once for all pages, and only

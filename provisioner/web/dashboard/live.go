@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
+	"github.com/talos-provision/provision/internal/clock"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -61,7 +61,7 @@ func (n *nodeRow) seeRollout(u *web.UpgradeInfo, told web.UpgradeNode) {
 		n.Rollout = u
 	}
 	n.role.see(told.Role, told.Since)
-	software := rollout.ByVersion(rollout.Of(u.Software), &n.talos, &n.kubernetes)
+	software := kinds.ByVersion(kinds.Of(u.Software), &n.talos, &n.kubernetes)
 	switch {
 	case software == nil: // it changes no version
 	case told.State == string(lifecycle.Upgraded):

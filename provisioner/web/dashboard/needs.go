@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
 )
 
 // The limits keep the first page short, whatever happens to a thousand nodes.
@@ -170,7 +170,7 @@ func (l *needList) addDaemon(now *snapshot) {
 		switch {
 		case !c.OK:
 			l.add(need{Kind: needUnhealthy, Cause: c.Name, Detail: c.What, Remedy: "check the daemon log"})
-		case c.Warns && !rollout.IsWaitingCheck(c.Name): // addBlockers says more about those
+		case c.Warns && !kinds.IsWaitingCheck(c.Name): // addBlockers says more about those
 			l.add(need{Kind: needWarning, Cause: c.Name, Detail: c.What})
 		}
 	}

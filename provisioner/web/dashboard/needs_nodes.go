@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/cluster/condition"
-	"github.com/talos-provision/provision/internal/util/advice"
-	"github.com/talos-provision/provision/provisioner/install"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/status/condition"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/talos-provision/provision/provisioner/store"
-	"github.com/talos-provision/provision/provisioner/upgrade"
-	"github.com/talos-provision/provision/provisioner/upgrade/cluster"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"
@@ -114,7 +114,7 @@ func TestAHoldIsShownOnce(t *testing.T) {
 	t.Parallel()
 	data := prod(store.Node{Name: "n1", State: "Held", Cause: "held by a person", Error: "alice holds it: new fans", Hint: "release it"})
 	data.Holds = []store.Hold{{Cluster: "prod", Node: "n1", Reason: "new fans", By: "alice"}, {Cluster: "prod", Node: "n2", Reason: "removed", By: "bob", Removed: true}}
-	data.Comparisons = []web.Comparison{blockedBy(upgrade.Find(upgrade.CodeHeld, "n1", "alice holds it: new fans"))}
+	data.Comparisons = []web.Comparison{blockedBy(rollout.Find(rollout.CodeHeld, "n1", "alice holds it: new fans"))}
 	data.Upgrades = []web.UpgradeInfo{{Cluster: "prod", Waits: "the end of a problem", Blocked: data.Comparisons[0].Rollouts[0].Obstacles[0], Obstacles: data.Comparisons[0].Rollouts[0].Findings}}
 	p := serve(t, data, nil)
 	p.needs([]string{"On hold new fans (alice)", "On hold removed (bob)"}, []string{"provision release n1 --cluster prod"})
@@ -137,15 +137,15 @@ func TestASuspensionIsShownWithItsCauseAndTheCommandThatResumes(t *testing.T) {
 }
 
 // blockedBy returns the comparison that a daemon makes of a plan with a finding.
-func blockedBy(f upgrade.Finding) web.Comparison {
-	r := cluster.Summary(upgrade.Plan{Findings: []upgrade.Finding{f}})
+func blockedBy(f rollout.Finding) web.Comparison {
+	r := cluster.Summary(rollout.Plan{Findings: []rollout.Finding{f}})
 	r.Nodes = []web.RolloutNode{{Node: "n1"}, {Node: "n2"}}
 	return web.Comparison{Cluster: "prod", Time: moment, Nodes: 6, Rollouts: []web.Rollout{r}}
 }
 
 func TestABlockedRolloutIsOneRowWithItsRemedy(t *testing.T) {
 	t.Parallel()
-	f := upgrade.Find(upgrade.CodeUnreachable, "n4", "it does not answer (twice)")
+	f := rollout.Find(rollout.CodeUnreachable, "n4", "it does not answer (twice)")
 	data := prod()
 	data.Comparisons = []web.Comparison{blockedBy(f)}
 	problem := data.Comparisons[0].Rollouts[0].Obstacles[0]

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/talos-provision/provision/inventory/identity"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 	"github.com/talos-provision/provision/provisioner/web/dashboard"
 	"github.com/talos-provision/provision/provisioner/web/dashboard/dashboardtest"

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/talos-provision/provision/internal/cluster/condition"
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/internal/util/advice"
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/status/condition"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -46,7 +46,7 @@ func (s *site) planResume(ctx context.Context, name string) (p resumePlan, err e
 		return p, err
 	}
 	if p.Install != nil || p.Removal != nil || p.Wipe != nil || p.Restore != nil {
-		return p, web.Invalid(errors.New("the unfinished job wipes disks"), "run `"+rollout.ResumeCommand(name)+"`")
+		return p, web.Invalid(errors.New("the unfinished job wipes disks"), "run `"+kinds.ResumeCommand(name)+"`")
 	}
 	suspensions, err := s.opts.Control.Suspensions(ctx)
 	if err != nil {

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 
@@ -44,7 +44,7 @@ func rolloutNodes(u web.UpgradeInfo) []rolloutNode {
 	for _, n := range u.Progress.Waiting {
 		nodes = append(nodes, rolloutNode{n, waiting})
 	}
-	if !rollout.Of(u.Software).Versioned() { // their target is the version that they run
+	if !kinds.Of(u.Software).Versioned() { // their target is the version that they run
 		for i := range nodes {
 			nodes[i].Target = ""
 		}
@@ -75,7 +75,7 @@ func rowOfUpgrade(u web.UpgradeInfo) runRow {
 		row.Failed = max(row.Failed, u.Progress.Failed)
 	}
 	if i := slices.IndexFunc(row.Bar.Shares, func(s share) bool { return s.group == groupDone }); i >= 0 {
-		row.Bar.Shares[i].Name = rollout.Of(u.Software).Done
+		row.Bar.Shares[i].Name = kinds.Of(u.Software).Done
 	}
 	return row
 }

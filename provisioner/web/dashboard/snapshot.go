@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/talos-provision/provision/provisioner/clock"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/state/store"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/jobs/rollout"
-	"github.com/talos-provision/provision/provisioner/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
 )
 
 // noState is the state of a node on which no run has worked.
@@ -138,5 +138,5 @@ func stateCounts(nodes []nodeRow) []stateCount {
 
 // jobState returns a stored node state in the words of the kind of job that it belongs to.
 func jobState(kind, state, message string) outcome {
-	return outcome{groupOf(state), rollout.Of(kind).Label(state, message)}
+	return outcome{groupOf(state), kinds.Of(kind).Label(state, message)}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/talos-provision/provision/internal/cluster/verdict"
+	"github.com/talos-provision/provision/provisioner/cluster/verdict"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

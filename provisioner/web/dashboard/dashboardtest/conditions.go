@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/talos-provision/provision/internal/cluster/condition"
-	"github.com/talos-provision/provision/internal/cluster/record"
-	"github.com/talos-provision/provision/provisioner/store"
+	"github.com/talos-provision/provision/provisioner/state/record"
+	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/provisioner/status/condition"
 	"github.com/talos-provision/provision/provisioner/web"
 )
 

@@ -1,0 +1,134 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func clusterBootstrapCommand(a *app) *cobra.Command {
+	var steps []string
+	c := &cobra.Command{
+		Use:   "bootstrap",
+		Short: "Show the bootstrap steps of a running cluster, and run them",
+		Long: `bootstrap shows the status of the steps in the cluster's _defaults.yaml and, after
+confirmation, runs those that are not done. It touches neither machines nor etcd. A new
+cluster does not need it, because install runs the steps.
+
+It first names the fields that a step would take from other field managers, such as Helm
+or Flux. It also says if a finished step or its files have changed since it ran. The output
+of an exec: command is not compared.
+See ` + wording.ManualURL("bootstrap.md") + `
+
+Exit status: 0 done; 1 a step failed, or cannot run; 2 usage, configuration or inventory
+error; 3 not confirmed; 130 interrupted.`,
+		Example: `  provision cluster bootstrap k8s-prod --dry-run
+  provision cluster bootstrap k8s-prod --step cni`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.clusterBootstrap(cmd.Context(), steps) },
+	}
+	a.addYes(c, "run the steps without confirmation")
+	c.Flags().StringSliceVar(&steps, "step", nil, "run only these steps, even if they are done: cni,flux")
+	c.Flags().BoolVar(&a.flags.dryRun, "dry-run", false, "only show the steps")
+	return c
+}
+
+func (a *app) clusterBootstrap(ctx context.Context, steps []string) error {
+	s, err := a.openForCluster(ctx)
+	if err != nil {
+		return err
+	}
+	request := web.RunRequest{Cluster: a.flags.cluster, Bootstrap: true, Steps: strings.Join(steps, ",")}
+	read := func() error { return s.readNodes("") }
+	return s.withInventory(ctx, need{duty: s.unlessDry(daemon.Works), read: read}, func(ctx context.Context, d client) error {
+		s.tellLooking("the bootstrap steps of " + request.Cluster)
+		answer, err := d.Plan(ctx, request)
+		if err != nil {
+			return err
+		}
+		plan := answer.Plan
+		ends := a.flags.dryRun || planStatus(plan) != nil || len(stepLines(plan, install.StepRun)) == 0
+		if s.asJSON && ends {
+			return cmp.Or(s.printJSON(plan), planStatus(plan))
+		}
+		if !s.asJSON {
+			err = s.stepsTable(plan)
+		}
+		if err != nil || ends {
+			return cmp.Or(err, planStatus(plan))
+		}
+		if err := s.confirm(ctx, plan, false); err != nil {
+			return err
+		}
+		request.Digest = answer.Digest
+		return s.runSteps(ctx, d, request)
+	})
+}
+
+func (s *session) stepsTable(plan install.Plan) error {
+	rows := make([][]string, 0, len(plan.Bootstrap))
+	for _, step := range plan.Bootstrap {
+		rows = append(rows, []string{step.Name, string(step.Action), step.Does, step.Reason})
+	}
+	if err := table(s.out, []string{"STEP", "ACTION", "WHAT", "STATUS"}, rows); err != nil || len(plan.BootstrapConflicts) == 0 {
+		return err
+	}
+	say(s.out, "\nThese fields belong to other field managers, and WILL BE OVERWRITTEN or removed:\n")
+	rows = nil
+	for _, c := range plan.BootstrapConflicts {
+		for _, field := range c.Fields {
+			rows = append(rows, []string{c.Step, c.Object, c.Manager, field})
+		}
+	}
+	return table(s.out, []string{"STEP", "OBJECT", "MANAGER", "FIELD"}, rows)
+}
+
+// runSteps starts a confirmed run without nodes, and prints its events.
+func (s *session) runSteps(ctx context.Context, d client, request web.RunRequest) error {
+	info, err := d.Start(ctx, request)
+	if err != nil {
+		return err
+	}
+	var ended web.RunInfo
+	err = s.follow(ctx, d, work{name: "run " + info.ID, events: web.StreamOptions{After: info.After, Run: info.ID}, wait: func(ctx context.Context) (err error) {
+		ended, err = d.Wait(ctx, info.ID)
+		return err
+	}})
+	return cmp.Or(err, runStatus(ended))
+}
+
+// checkStepFiles returns the errors in the files of bootstrap steps. Their programs are left to the plan that needs them, so
+// that a chart repository that is down keeps no commit from a daemon.
+func checkStepFiles(folder string, nodes []inventory.Node) inventory.Findings {
+	return slices.DeleteFunc(install.CheckBootstrap(context.Background(), folder, nodes, true), func(f inventory.Finding) bool { return f.Severity != inventory.Error })
+}
+
+// stepLines describes the bootstrap steps with one of some actions.
+func stepLines(p install.Plan, actions ...install.StepAction) (lines []string) {
+	for _, step := range p.Bootstrap {
+		if slices.Contains(actions, step.Action) {
+			lines = append(lines, fmt.Sprintf("%s: %s (%s)", step.Name, step.Does, step.Reason))
+		}
+	}
+	return lines
+}
+
+// stepRisks are the parts of a plan about its bootstrap steps.
+func stepRisks(p install.Plan) []risk {
+	return []risk{
+		{"These bootstrap steps WILL RUN in this order, as cluster-admin", stepLines(p, install.StepRun)},
+		{"These bootstrap steps CANNOT RUN", stepLines(p, install.StepFail)},
+		{"These bootstrap steps are left to " + advice.Bootstrap.Of(p.Cluster).Inline(), stepLines(p, install.StepSkip)},
+	}
+}

@@ -1,0 +1,22 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/talos-provision/provision/provisioner/status/health"
+)
+
+func TestI26AStaleCloneIsNotToldToRemoveTheNodesThatItLacks(t *testing.T) {
+	t.Parallel()
+	member := health.UnmanagedMember{Name: "n4", Command: "provision remove n4 --cluster prod"}
+	for _, isStale := range []bool{false, true} {
+		var out strings.Builder
+		a := &app{out: &out}
+		a.cloneIsStale.Store(isStale)
+		a.printUnmanaged([]health.UnmanagedMember{member})
+		if strings.Contains(out.String(), member.Command) == isStale {
+			t.Errorf("stale=%t: %s", isStale, &out)
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"errors"
+	"path/filepath"
+	"strings"
+
+	"github.com/talos-provision/provision/cmd/provision/settings"
+	"github.com/talos-provision/provision/internal/system/owner"
+)
+
+// localFolder has the state file, the leases and the socket. With etcd, it has only the last two.
+func localFolder(c *settings.File) string { return filepath.Dir(c.Socket()) }
+
+// restoreOwners gives what root has written into the state and the cache to the owners of these folders.
+// It is called when a command ends, and when it has opened the state and the socket, because a second
+// terminal needs them and the command may be killed.
+func (a *app) restoreOwners() {
+	c := a.loaded.Load()
+	if c == nil {
+		return
+	}
+	schematicID := strings.Repeat("[0-9a-f]", 64)
+	err := errors.Join(
+		owner.Restore(localFolder(c), "state.db*", "leases*", "run.sock", "inventory", "inventory.zip*", "backups"),
+		owner.Restore(c.Backup.Folder, a.flags.cluster),
+		owner.Restore(c.Assets.Cache, schematicID, "sha256", "versions.json"),
+	)
+	if err == nil {
+		return
+	}
+	if _, told := a.warned.LoadOrStore(err.Error(), true); !told {
+		say(a.errOut, "warning: %v; only root can use them\n", err)
+	}
+}
+
+// causedError is an error whose cause errors.Is still finds, although its text was copied.
+type causedError struct {
+	*statusError
+	cause error
+}
+
+func (e causedError) Unwrap() []error { return []error{e.statusError, e.cause} }

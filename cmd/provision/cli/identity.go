@@ -1,0 +1,118 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"io/fs"
+	"strings"
+
+	agelib "filippo.io/age"
+	"filippo.io/age/plugin"
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/internal/input"
+	"github.com/talos-provision/provision/provisioner/job/backup/agekeys"
+	"github.com/talos-provision/provision/provisioner/setup/sops"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// addIdentity adds --identity to a command that decrypts a snapshot.
+func addIdentity(c *cobra.Command, file *string) {
+	c.Flags().StringVar(file, "identity", "", "`file` with age keys, plugin identities or an SSH key, as for age -d -i; - is standard input "+
+		"(default: the keys that sops uses, unless --server, client.server or PROVISION_SERVER is set)")
+}
+
+// readIdentities returns the identities of the file that --identity names, or else those that sops would use. There may be none,
+// because a plain snapshot needs none. They must reach no log and no state (I9).
+func (a *app) readIdentities(ctx context.Context, file string) (*agekeys.Unlocker, error) {
+	if strings.Contains(file, "AGE-SECRET-KEY-") || strings.Contains(file, "AGE-PLUGIN-") || strings.Contains(file, "PRIVATE KEY-") { // an error would quote it
+		return nil, usageError("--identity takes a file name, not the key itself")
+	}
+	keys := a.newUnlocker(ctx)
+	if file != "" {
+		content, err := a.readKeyFile(file)
+		if err != nil {
+			return nil, usageError("read the age key: %v; name its file with --identity FILE", err)
+		}
+		if err := keys.Add(file, content); err != nil { // the snapshot may need no key
+			say(a.errOut, "warning: %v\n", err)
+		}
+		return keys, nil
+	}
+	// The keys of sops may open much more than this snapshot, so they do not leave the host unasked.
+	if config, err := a.loadConfig(); err != nil || config.Client.Server != "" {
+		return keys, err
+	}
+	for _, source := range sops.KeySources() {
+		if err := a.addKeySource(ctx, keys, source); err != nil && (!source.Optional || !errors.Is(err, fs.ErrNotExist)) { // like sops, go on with the others
+			say(a.errOut, "warning: read an age key of sops: %v\n", err)
+		}
+	}
+	return keys, nil
+}
+
+func (a *app) addKeySource(ctx context.Context, keys *agekeys.Unlocker, source sops.KeySource) (err error) {
+	var content []byte
+	if source.Read != nil {
+		content, err = source.Read(ctx)
+	} else {
+		content, err = a.readKeyFile(source.Name)
+	}
+	if err != nil {
+		return err
+	}
+	return keys.Add(source.Name, content)
+}
+
+// readKeyFile returns the text of an identity file, or the bytes of one with a passphrase.
+func (a *app) readKeyFile(file string) (stored []byte, err error) {
+	if file == "-" {
+		stored, err = input.Credential.ReadFrom("standard input", a.in)
+	} else {
+		a.warnOfMode(file)
+		stored, err = input.Credential.ReadBytes(file)
+	}
+	if err != nil || bytes.HasPrefix(stored, []byte(agekeys.Magic)) {
+		return stored, err
+	}
+	text, _ := input.Credential.Decode(file, stored) // the snapshot may need no key, and Unlocker.Add takes armor
+	return text.Data, nil
+}
+
+func (a *app) newUnlocker(ctx context.Context) *agekeys.Unlocker {
+	report := func(format string, values ...any) { say(a.errOut, format+"\n", values...) }
+	keys := &agekeys.Unlocker{Plugins: plugin.NewTerminalUI(report, report)}
+	if a.terminal {
+		keys.Ask = func(prompt string) (string, error) { return a.ask(ctx, prompt, true, "", bufio.NewReader(a.in)) }
+	}
+	return keys
+}
+
+// maxUnlocks is more than the layers that a snapshot can have.
+const maxUnlocks = 10
+
+// unlocking repeats a request for as long as it returns age headers that an identity of this command unwraps.
+func (a *app) unlocking(ctx context.Context, keys *agekeys.Unlocker, request func(web.Identities) (locked []web.AgeHeader)) {
+	warned := map[string]bool{}
+	for round, again := 0, true; again && round < maxUnlocks; round++ {
+		again = false
+		for _, locked := range request(web.Identities(keys.Shared())) {
+			var header agekeys.Header
+			for _, stanza := range locked.Stanzas {
+				body, _ := hex.DecodeString(stanza.Body) // no identity unwraps an invalid one
+				header = append(header, &agelib.Stanza{Type: stanza.Type, Args: stanza.Args, Body: body})
+			}
+			found, err := keys.Unlock(header)
+			if ctx.Err() != nil {
+				return
+			}
+			if again = again || found; err != nil && !warned[err.Error()] {
+				warned[err.Error()] = true
+				say(a.errOut, "warning: %v\n", err)
+			}
+		}
+	}
+}

@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/talos-provision/provision/e2e/support/clitest"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func TestI24ACommitThatTheDaemonHasRejectedIsNotToBePushedAgain(t *testing.T) {
+	t.Parallel()
+	clone := t.TempDir()
+	nodes := filepath.Join(clone, "nodes")
+	file := filepath.Join(nodes, "prod/a.yaml")
+	s := &session{app: &app{flags: flags{inventory: nodes, cluster: "prod"}}}
+	s.config.Inventory = nodes
+
+	writeNested(t, file, "serial: S4A\n")
+	info := web.InventoryInfo{Commit: &web.Commit{Hash: clitest.CommitFolder(t, clone)}}
+
+	writeFile(t, file, "serail: S4B\n")
+	typo := clitest.CommitFolder(t, clone)
+	push := s.compareWithDaemon(t.Context(), info, "").remedy
+
+	info.Refused = &web.Refusal{Generation: typo}
+	if got := s.compareWithDaemon(t.Context(), info, "").remedy; got == push || got == "" {
+		t.Errorf("the remedy for the pushed typo is %q", got)
+	}
+
+	writeFile(t, file, "serial: S4B\n")
+	if got := s.compareWithDaemon(t.Context(), info, "").remedy; got != push {
+		t.Errorf("the remedy for its correction is %q, want %q", got, push)
+	}
+}

@@ -1,0 +1,51 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/job/install"
+)
+
+// The comment of a merge request names these machines, but does not contain their identities (I9).
+func TestAPlanInMarkdownNamesMachinesThatAreKnownByTheirBMCAddressAlone(t *testing.T) {
+	t.Parallel()
+	doubtful := install.PlanNode{
+		Node: "node-01", Action: install.ActionInstall, Power: "On", IdentifiedBy: install.ByBMCAddress, BMC: "https://canary-bmc", Facts: identity.Facts{Serial: "canary-serial"},
+	}
+	off := doubtful
+	off.Node, off.Power = "node-02", "Off"
+	got := markdownOf(t, install.Plan{Cluster: "x", Nodes: []install.PlanNode{doubtful, off}})
+	want := "\n**" + checkThatTheyAreYours(1) + "** (`provision bmc info` shows what they are)\n\n- **node-01**\n"
+	if !strings.HasSuffix(got, want) || strings.Contains(got, "canary") {
+		t.Errorf("got:\n%s\nwant at its end:\n%s", got, want)
+	}
+}
+
+// A plan shows the former name of a machine. If the machine is to be power cycled, this is beside
+// its name. If the machine is left alone, it is before the reason.
+func TestAPlanSaysWhatAMachineWasCalled(t *testing.T) {
+	t.Parallel()
+	held := install.PlanNode{Node: "crane-01", Action: install.ActionHold, Was: "prod/node-01", Cause: install.CauseConfigured, Reason: "was prod/node-01; run r installed it", Hint: "name it"}
+	if got := markdownOf(t, install.Plan{Cluster: "x", Nodes: []install.PlanNode{held}}); !strings.Contains(got, "| was prod/node-01; already configured |") {
+		t.Errorf("markdown:\n%s", got)
+	}
+	installed := install.PlanNode{Node: "crane-02", Action: install.ActionInstall, Was: "prod/node-02"}
+	cycled, _ := (&session{}).affected(install.Plan{Nodes: []install.PlanNode{held, installed}})
+	if got := strings.Join(cycled, ", "); got != "crane-02 (was prod/node-02)" {
+		t.Errorf("these would be power cycled: %s", got)
+	}
+}
+
+func TestNodesInMaintenanceCountAsInstallations(t *testing.T) {
+	t.Parallel()
+	plan := install.Plan{Nodes: []install.PlanNode{{Action: install.ActionConfigure}, {Action: install.ActionConfigure}, {Action: install.ActionResume}}}
+	var out strings.Builder
+	if err := (&app{out: &out}).planTable(plan); err != nil {
+		t.Fatal(err)
+	}
+	if got := out.String() + markdownOf(t, plan); !strings.Contains(got, "2 to install, 1 to resume") || !strings.Contains(got, "3 nodes install") {
+		t.Errorf("want 2 to install and 1 to resume, which are 3 installations:\n%s", got)
+	}
+}

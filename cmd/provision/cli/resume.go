@@ -1,0 +1,375 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/internal/clock"
+	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+func resumeCommand(a *app) *cobra.Command {
+	var changes web.UpgradeRequest
+	var abandons, identity string
+	c := &cobra.Command{
+		Use:   "resume",
+		Short: "Continue what was stopped or has failed, and lift the suspensions of a cluster",
+		Long: `resume lifts every suspension of a cluster, and continues its stopped or failed rollout
+with the flags that began it, after showing the plan. Without a terminal, it needs --yes only
+if that plan has more than was approved before. A config that a node has rolled back is tried
+again. An installation, a removal, a wipe or an etcd restore is planned again with its
+flags, and always needs a confirmation. If another job or a suspension has come since,
+resume leaves it alone, and prints the command that continues it.
+--abandon gives up any job but a rotation. status shows each open job and how to end it.
+A daemon fetches first. resume refuses while it rejects a commit, or lacks your edits.
+
+If the inventory no longer asks for the rollout, resume ends it instead. Healthy nodes
+that provision has left cordoned are uncordoned. The daemon then reconciles the cluster.
+With -o json, resume prints only the lifted suspensions.
+
+Exit status: 0 resumed, or nothing was suspended; 1 a node failed; 2 usage, configuration or
+inventory error; 3 the work cannot continue, or was not confirmed; 130 interrupted.`,
+		Example: `  provision resume --cluster k8s-prod --dry-run
+  provision resume --cluster k8s-prod`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("abandon") && abandons == "" { // an unset variable must not continue the job instead
+				return usageError("--abandon is empty: name a job that `provision status` shows")
+			}
+			s, err := a.openForCluster(cmd.Context())
+			if err != nil {
+				return err
+			}
+			changes.Exclude = a.flags.exclude
+			r := &resumption{s: s, changes: changes, abandons: abandons, identity: identity, flags: givenFlags(cmd), prints: s.asJSON, out: a.out}
+			if r.prints { // programs expect one list on stdout
+				s.asJSON, a.out = false, a.errOut
+			}
+			return r.run(cmd.Context())
+		},
+	}
+	p := c.Flags()
+	p.BoolVar(&a.flags.dryRun, "dry-run", false, "only show what would be continued; nothing is lifted or touched")
+	p.BoolVar(&changes.AcceptDegradedStorage, "accept-degraded-storage", false, degradedStorageUsage)
+	p.BoolVar(&changes.OutsideWindow, "outside-window", false, "continue even if no maintenance window is open")
+	p.BoolVar(&changes.BMCRescue, "bmc-rescue", false, "power cycle a node once through its BMC if it does not come back")
+	p.BoolVar(&changes.NoHealth, "no-health", false, "skip Talos' own health check, and ignore failing controllers and diagnostics")
+	p.BoolVar(&changes.NoSnapshot, "no-snapshot", false, noSnapshotUsage)
+	p.StringVar(&changes.Manifests, "manifests", "", "how to sync the Talos bootstrap manifests: prune, apply or skip (default as before)")
+	p.StringVar(&abandons, "abandon", "", "give up the open job with this `id` instead; no machine is touched")
+	addIdentity(c, &identity)
+	a.addYes(c, "continue without confirmation")
+	return c
+}
+
+// resumption is one `provision resume`.
+type resumption struct {
+	s *session
+	// changes has the flags that amend those of the stopped rollout, and flags their names.
+	changes web.UpgradeRequest
+	flags   []string
+	// abandons is the ID of the job to give up, and identity the key file for a restore.
+	abandons, identity string
+	// prints is true if the lifted suspensions go to out as data.
+	prints bool
+	out    io.Writer
+
+	plan   web.Resumption
+	before web.Condition
+	lifted []web.Suspension
+}
+
+func (r *resumption) run(ctx context.Context) (err error) {
+	s, n := r.s, r.s.needToSuspend()
+	if r.abandons != "" {
+		return r.printLifted(r.abandonJob(ctx))
+	}
+	if err := s.withInventory(ctx, need{duty: daemon.Reads, read: n.read}, r.read); err != nil {
+		return err
+	}
+	if r.changes.Exclude != "" && r.plan.Rollout == nil {
+		return r.printLifted(r.abandonExcluded(ctx))
+	}
+	if r.continuesOrder() { // it may change the other jobs, and ends with the condition, which shows them
+		return r.printLifted(r.continueOrder(ctx))
+	}
+	defer r.tellOvertaken()
+	switch {
+	case r.plan.Rollout != nil:
+		n.duty, n.inUse, n.read = s.unlessDry(dutyOf(*r.plan.Rollout)), exitRefused, func() error { return s.readNodes("") }
+		err = s.withInventory(ctx, n, r.continueRollout)
+	case s.flags.dryRun:
+		n.duty = daemon.Reads
+		err = s.withInventory(ctx, n, r.preview)
+	case r.cleansUp():
+		n.duty, n.inUse = daemon.Works, exitRefused
+		err = s.withInventory(ctx, n, r.liftAndCleanUp)
+	default:
+		r.lookForCordons(ctx)
+		err = s.withInventory(ctx, n, r.liftAndCleanUp)
+	}
+	return r.printLifted(err)
+}
+
+// printLifted ends a resumption that has ended with err.
+func (r *resumption) printLifted(err error) error {
+	if s := r.s; r.prints && (err == nil || r.lifted != nil) {
+		s.asJSON, s.out = true, r.out
+		err = cmp.Or(s.printJSON(append([]web.Suspension{}, r.lifted...)), err)
+	}
+	return err
+}
+
+func (r *resumption) read(ctx context.Context, d client) error {
+	c, err := r.s.condition(ctx, d, r.s.flags.cluster)
+	if err != nil {
+		return err
+	}
+	r.before = *cmp.Or(c, &web.Condition{})
+	r.plan, err = d.PlanResume(ctx, r.s.flags.cluster)
+	return err
+}
+
+// cleansUp is false while a removal or a restore is unfinished, whose nodes stay cordoned.
+func (r *resumption) cleansUp() bool {
+	return (r.plan.Withdrawn || r.before.Has(web.BlockerCordoned) && !r.plan.Continues) && !r.before.Has(web.BlockerRemoval, web.BlockerRestore)
+}
+
+// lookForCordons asks the Nodes, because the state only knows the cordons of the newest rollout. It is only a precaution, so a
+// cluster that cannot be asked does not keep its suspensions.
+func (r *resumption) lookForCordons(ctx context.Context) {
+	isInJob := r.plan.Continues || r.before.Running != "" || r.before.Has(web.BlockerRemoval, web.BlockerRestore)
+	if isInJob {
+		return
+	}
+	err := r.s.withDaemon(ctx, r.needToAbandon(), r.cleanUp)
+	refusal, isRefusal := errors.AsType[*statusError](err)
+	lacksAccess := isRefusal && refusal.status == exitUsage // as in an inventory without a talosconfig
+	if err != nil && !lacksAccess && ctx.Err() == nil {
+		say(r.s.errOut, "warning: the Nodes were not checked for cordons: %v\n", err)
+	}
+}
+
+func (r *resumption) lift(ctx context.Context, d client) (err error) {
+	if r.lifted, err = d.Resume(ctx, r.s.flags.cluster); err == nil && len(r.lifted) > 0 {
+		say(r.s.errOut, "%s is no longer suspended\n", r.s.flags.cluster)
+	}
+	return err
+}
+
+// preview shows what liftAndCleanUp would lead to.
+func (r *resumption) preview(ctx context.Context, d client) error {
+	if r.before.Cluster != "" {
+		r.s.printConditions(r.s.out, r.before)
+	} else {
+		say(r.s.out, "%s is not suspended\n", r.s.flags.cluster)
+	}
+	if r.plan.Withdrawn {
+		say(r.s.out, "The inventory no longer asks for the last rollout, so it would be ended.\n")
+	}
+	if r.cleansUp() {
+		say(r.s.out, "The healthy nodes that provision has cordoned would be uncordoned.\n")
+	}
+	return r.printAutomatic(ctx, d, r.s.out)
+}
+
+// printAutomatic shows the rollouts that the daemon starts by itself once the cluster is not suspended.
+func (r *resumption) printAutomatic(ctx context.Context, d client, w io.Writer) error {
+	if d.own() || r.plan.Withdrawn { // the comparison is from before its end
+		return nil
+	}
+	all, err := d.remote.Comparisons(ctx)
+	for _, c := range all {
+		automatic := slices.DeleteFunc(c.Rollouts, func(r web.Rollout) bool { return !r.Automatic })
+		if c.Cluster == r.s.flags.cluster && len(automatic) > 0 {
+			say(w, "The daemon then starts these rollouts by itself.\n")
+			printRollouts(w, wholePlan{Plan: install.Plan{Cluster: c.Cluster}, Rollouts: automatic})
+			say(w, "\n")
+		}
+	}
+	return err
+}
+
+func (r *resumption) liftAndCleanUp(ctx context.Context, d client) (err error) {
+	s := r.s
+	if r.before.Has(web.BlockerSuspended) {
+		err = r.printAutomatic(ctx, d, s.errOut)
+	}
+	if err == nil && !d.own() {
+		if err := r.confirmRepeatedLoss(ctx); err != nil {
+			return err
+		}
+	}
+	if err == nil && r.cleansUp() { // first, so that the daemon does not do the same beside it
+		err = r.cleanUp(ctx, d)
+	}
+	if err = cmp.Or(r.lift(ctx, d), err); err != nil {
+		return err
+	}
+	if r.plan.Continues {
+		say(s.errOut, "the rollout goes on without a resume; follow it with `%s`\n", s.flags.propose("watch"))
+	}
+	if len(r.lifted) == 0 && !r.cleansUp() {
+		say(s.errOut, "%s is not suspended\n", s.flags.cluster)
+	}
+	if !r.cleansUp() { // otherwise the daemon has yet to look again
+		s.tellCondition(ctx, d)
+	}
+	return nil
+}
+
+// confirmRepeatedLoss asks before the daemon may give a recovered node the Talos that it could not boot.
+func (r *resumption) confirmRepeatedLoss(ctx context.Context) error {
+	s := r.s
+	i := slices.IndexFunc(r.before.Blockers, func(b web.Blocker) bool { return b.Code == web.BlockerSuspended && len(b.Nodes) > 0 })
+	if i < 0 {
+		return nil
+	}
+	say(s.errOut, "warning: unless you have reverted it, the inventory asks for the Talos that %s could not boot\n", strings.Join(r.before.Blockers[i].Nodes, ", "))
+	switch {
+	case s.flags.yes:
+		return nil
+	case !s.terminal:
+		return &statusError{exitRefused, s.flags.cluster + " stays suspended: revert that change and push, or pass --yes to try it again"}
+	}
+	say(s.errOut, "Continue? Type yes: ")
+	return s.askYes(ctx)
+}
+
+// awaitCleanup waits for each node that is still in try mode. A daemon that runs elsewhere does so by itself.
+func (r *resumption) awaitCleanup(ctx context.Context, d client) (done web.Cleanup, err error) {
+	s := r.s
+
+	for {
+		s.meanwhile(func() string { return "checking the nodes of " + s.flags.cluster }, func() { done, err = d.CleanUp(ctx, s.flags.cluster) })
+
+		trial, isInTryMode := errors.AsType[*rollout.TryModeError](err)
+		if !isInTryMode {
+			return done, err
+		}
+
+		say(s.errOut, "%s is in try mode; waiting until Talos has rolled it back (%s UTC)\n", trial.Node, trial.Until.UTC().Format(time.TimeOnly))
+
+		if err := clock.Sleep(ctx, time.Until(trial.Until)); err != nil {
+			return done, err
+		}
+	}
+}
+
+func (r *resumption) cleanUp(ctx context.Context, d client) error {
+	s := r.s
+	done, err := r.awaitCleanup(ctx, d)
+	if done.Ended != "" {
+		say(s.errOut, "the %s has ended, because the inventory no longer asks for it; `%s` shows what is left\n", done.Ended, s.flags.propose("plan"))
+	}
+	if len(done.Uncordoned) > 0 {
+		say(s.errOut, "uncordoned %s\n", strings.Join(done.Uncordoned, ", "))
+	}
+	for _, o := range done.Cordoned {
+		say(s.errOut, "%s, so it stays cordoned\n  -> %s\n", o.Text, o.Hint)
+	}
+	return err
+}
+
+// amendRequest applies the flags of resume to the request of the stopped rollout.
+func amendRequest(request, with web.UpgradeRequest) web.UpgradeRequest {
+	request.Exclude = strings.Trim(request.Exclude+","+with.Exclude, ",") // the selection never grows (I16)
+	request.Manifests = cmp.Or(with.Manifests, request.Manifests)
+	request.OutsideWindow, request.BMCRescue = with.OutsideWindow, request.BMCRescue || with.BMCRescue
+	request.AcceptDegradedStorage = with.AcceptDegradedStorage
+	request.NoHealth, request.NoSnapshot = request.NoHealth || with.NoHealth, request.NoSnapshot || with.NoSnapshot
+	return request
+}
+
+func (r *resumption) continueRollout(ctx context.Context, d client) error {
+	for _, b := range r.before.Blockers {
+		if b.Reason == string(rollout.SoftwareWipe) {
+			say(r.s.errOut, "%s\n  -> %s\n", b.Message, b.Hint)
+		}
+	}
+	run := func() error {
+		request := amendRequest(*r.plan.Rollout, r.changes)
+		job := &resumeJob{rolloutJob: &rolloutJob{s: r.s, d: d, request: request, flags: r.flags, awaitsWindow: !d.own()}, r: r}
+		return r.s.runJob(ctx, d, job)
+	}
+	if err := run(); !errors.Is(err, errDaemonGoesFirst) {
+		return err
+	}
+	if err := r.awaitDaemonsJobs(ctx, d); err != nil {
+		return err
+	}
+	return run()
+}
+
+// resumeJob is a rolloutJob that lifts the suspensions when it starts.
+type resumeJob struct {
+	*rolloutJob
+	r *resumption
+}
+
+// codesWithRolloutFlag are the refusals that a flag of the rollout's own command overcomes.
+var codesWithRolloutFlag = []rollout.Code{
+	rollout.CodeCanaryUnknown, rollout.CodeDowngrade, rollout.CodeHealth, rollout.CodeKubernetesAPI, rollout.CodeKubernetesPath,
+	rollout.CodeKubernetesUnsure, rollout.CodeNeedsUncordon, rollout.CodePath, rollout.CodePathUnknown, rollout.CodeSingleNode,
+}
+
+// review names the command that takes the flags which a refusal may advise. A restored state has none of the earlier ones.
+func (j *resumeJob) review() error {
+	err := j.rolloutJob.review()
+	advisesFlag := func(f rollout.Finding) bool { return slices.Contains(codesWithRolloutFlag, f.Code) }
+	if j.request.Continue && slices.ContainsFunc(j.planned.Blocked(), advisesFlag) {
+		say(j.s.errOut, "To continue with a flag that resume lacks, add it to `%s`.\n", commandline.OfRollout(kinds.Of(j.planned.Software), j.request))
+	}
+	return err
+}
+
+// confirm needs no terminal for what has been approved before.
+func (j *resumeJob) confirm(ctx context.Context) error {
+	if j.approved && !j.s.terminal {
+		return nil
+	}
+	return j.rolloutJob.confirm(ctx)
+}
+
+// start lifts them first, because the rollout may fail at once and suspend the cluster anew.
+func (j *resumeJob) start(ctx context.Context) (work, error) {
+	if j.r.plan.Recovers { // otherwise a daemon would upgrade the node again
+		return j.rolloutJob.start(ctx)
+	}
+	if len(j.r.lifted) > 0 { // a suspension that has begun since is not this command's to lift (I19)
+		return j.startUnlessSuspended(ctx)
+	}
+	if err := j.r.lift(ctx, j.d); err != nil {
+		return work{}, err
+	}
+	if j.d.own() || len(j.r.lifted) == 0 {
+		return j.rolloutJob.start(ctx)
+	}
+	return j.startAfterDaemon(ctx)
+}
+
+func (j *resumeJob) report() error {
+	if j.ended.Waits != "" && j.ended.Blocked == "" {
+		say(j.s.errOut, "the daemon continues the rollout by itself, and waits for %s\n", j.ended.Waits)
+		return nil
+	}
+	return j.rolloutJob.report()
+}
+
+// resumeLine returns the command that continues a rollout. It needs no selection, because that is stored.
+func (f flags) resumeLine() string {
+	f.exclude = ""
+	return f.propose("resume")
+}

@@ -1,0 +1,169 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/cmd/provision/board"
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/job/rollout/cluster"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// plannedRows returns the rows of the nodes that a plan works on, before the run begins. If the plan
+// resumes an interrupted run, the records say how far its nodes are.
+func plannedRows(p install.Plan, records []store.Node) []board.Node {
+	known := make(map[string]store.Node, len(records))
+	for _, r := range records {
+		if p.Resumes != "" && r.Run == p.Resumes {
+			known[r.Name] = r
+		}
+	}
+	rows := make([]board.Node, 0, len(p.Nodes))
+	for _, n := range p.Nodes {
+		if n.Action == install.ActionSkip {
+			continue
+		}
+		row := board.Node{Cluster: n.Cluster, Name: n.Node, State: string(install.Pending), Message: n.Reason, Facts: planFacts(n)}
+		if n.Until != "" {
+			row.Goal = string(n.Until.State())
+		}
+		r, begun := known[n.Node]
+		switch {
+		case n.Action == install.ActionDone:
+			row.State = row.Goal
+		case n.Action == install.ActionHold:
+			row.State, row.Cause, row.Hint = string(install.Held), string(n.Cause), n.Hint
+		case n.Action == install.ActionFail:
+			row.State, row.Cause, row.Hint = string(install.Failed), string(n.Cause), n.Hint
+		case begun:
+			row.State, row.Since, row.Attempts, row.Message = r.State, r.Since, r.Attempts, r.Message
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// upgradeRows returns the rows of the nodes that an upgrade works on, before it begins.
+func upgradeRows(p rollout.Plan) []board.Node {
+	rows := make([]board.Node, 0, len(p.Nodes))
+	for _, n := range p.Nodes {
+		row := board.Node{
+			Cluster: p.Cluster, Name: n.Node, State: string(rollout.Pending), Goal: string(rollout.Upgraded),
+			Message: "from " + p.Software.String() + " " + n.Version.String() + " to " + stopsText(n.Stops),
+			Facts: []board.Fact{
+				{Label: "role", Value: n.Role}, {Label: "address", Value: n.Host}, {Label: "plan", Value: string(n.Action)},
+				{Label: p.Software.String(), Value: n.Version.String()}, {Label: "image", Value: n.Image}, {Label: "reasons", Value: cluster.Codes(n.Findings)},
+			},
+		}
+		kind := kinds.Of(p.Software)
+		if !kind.Versioned() {
+			row.Message = "waiting for its " + kind.Noun
+		}
+		switch n.Action {
+		case rollout.ActionExclude:
+			continue
+		case rollout.ActionDone:
+			row.State, row.Message = kind.Label(string(rollout.Upgraded), ""), "already runs "+p.Software.String()+" "+n.Version.String()
+			if !kind.Versioned() {
+				row.Message = "needs no " + kind.Noun
+			}
+		case rollout.ActionHold:
+			row.State, row.Message = string(rollout.Held), cluster.Codes(n.Findings)
+			if i := slices.IndexFunc(n.Findings, func(f rollout.Finding) bool { return f.Blocks == rollout.ScopeNode }); i >= 0 {
+				row.Error, row.Hint = n.Findings[i].Text, n.Findings[i].Hint
+			}
+		case rollout.ActionResume:
+			row.Message = "an unfinished " + kind.Noun + " was in progress on it, so it goes first"
+		case rollout.ActionUpgrade:
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// planFacts returns what a plan knows of a node, for the board.
+func planFacts(n install.PlanNode) []board.Fact {
+	facts := []board.Fact{
+		{Label: "goal", Value: string(n.Until)},
+		{Label: "plan", Value: string(n.Action) + ": " + n.Reason},
+		{Label: "BMC", Value: n.BMC},
+		{Label: "machine", Value: strings.TrimSpace(n.Vendor + " " + n.Model)},
+		{Label: "identified by", Value: string(n.IdentifiedBy)},
+		{Label: "serial", Value: n.Facts.Serial},
+		{Label: "board serial", Value: n.Facts.BoardSerial},
+		{Label: "UUID", Value: n.Facts.UUID},
+		{Label: "MACs", Value: strings.Join(n.Facts.MACs, ", ")},
+		{Label: "Talos", Value: strings.TrimSpace(n.TalosVersion + " " + n.Arch)},
+		{Label: "schematic", Value: n.SchematicID},
+		{Label: "kernel arguments", Value: n.KernelArgs},
+	}
+	if n.SecureBoot {
+		facts = append(facts, board.Fact{Label: "Secure Boot", Value: "the signed image"})
+	}
+	return facts
+}
+
+// recordedRow returns the row of a node in its last known state.
+func recordedRow(r store.Node) board.Node {
+	return board.Node{
+		Cluster: r.Cluster, Name: r.Name, State: r.State, Since: r.Since, Attempts: r.Attempts,
+		Message: r.Message, Error: r.Error, Hint: r.Hint, Cause: r.Cause,
+		Facts: []board.Fact{
+			{Label: "address", Value: r.Address},
+			{Label: "machine", Value: strings.TrimSpace(r.Vendor + " " + r.Model)},
+			{Label: "serial", Value: r.Facts.Serial},
+			{Label: "board serial", Value: r.Facts.BoardSerial},
+			{Label: "UUID", Value: r.Facts.UUID},
+			{Label: "MACs", Value: strings.Join(r.Facts.MACs, ", ")},
+			{Label: "Talos", Value: r.TalosVersion},
+			{Label: "install disk", Value: r.InstallDisk},
+		},
+	}
+}
+
+// lookupBy returns a function that asks a daemon for more facts of a node.
+func lookupBy(from daemon.Client) func(ctx context.Context, cluster, node string) ([]board.Fact, error) {
+	return func(ctx context.Context, cluster, node string) ([]board.Fact, error) {
+		d, err := from.Detail(ctx, cluster, node)
+		if err != nil {
+			return nil, err
+		}
+		return detailFacts(d), nil
+	}
+}
+
+// detailFacts returns the facts of a node from the state and the inventory.
+func detailFacts(d web.NodeDetail) []board.Fact {
+	facts := []board.Fact{{Label: "conflict", Value: d.Conflict}}
+	if h := d.Hold; h != nil {
+		facts = append(facts, board.Fact{Label: "held by", Value: fmt.Sprintf("%s: %s", h.By, h.Reason)})
+	}
+	if r := d.Record; r != nil {
+		facts = append(facts, recordedRow(*r).Facts...)
+	}
+	i := d.Inventory
+	if i == nil {
+		return facts
+	}
+	labels := make([]string, 0, len(i.Labels))
+	for _, key := range slices.Sorted(maps.Keys(i.Labels)) {
+		labels = append(labels, key+"="+i.Labels[key])
+	}
+	return append(facts,
+		board.Fact{Label: "file", Value: i.File},
+		board.Fact{Label: "install", Value: fmt.Sprint(i.Install)},
+		board.Fact{Label: "address", Value: i.IP},
+		board.Fact{Label: "BMC", Value: i.BMC},
+		board.Fact{Label: "wanted", Value: strings.TrimSpace(i.TalosVersion + " " + i.Arch)},
+		board.Fact{Label: "schematic", Value: i.SchematicID},
+		board.Fact{Label: "labels", Value: strings.Join(labels, " ")},
+	)
+}

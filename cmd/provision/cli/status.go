@@ -1,0 +1,319 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize/english"
+	"github.com/spf13/cobra"
+
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/provisioner/web"
+	"github.com/talos-provision/provision/pxe/httpboot"
+)
+
+// statusFlags has the flags that only status has.
+type statusFlags struct {
+	unknown, watch, noHeaders bool
+}
+
+func statusCommand(a *app) *cobra.Command {
+	var f statusFlags
+	c := &cobra.Command{
+		Use:   "status",
+		Short: "Show the condition of every cluster, and the health, sync status and last job of its nodes",
+		Long: `status begins with the condition of each cluster: the commit in use, what is running, what
+blocks it and since when, and the next command.
+
+It then shows three things for every node: its health at the daemon's last probe, whether it
+is in sync with the inventory, and the state in which its last job left it. Without a
+daemon, health and sync are Unknown.
+Below the table, it says what to do about each failure. It also gives
+each cluster's etcd size and warnings; of several clusters, it omits those
+without warnings. It contacts no machine.
+
+With -o wide, it also shows the machine, and how long machines of that model usually stay
+in the state. -o json omits nodes that have had no job; describe -o json has their health.
+With --unknown, it shows the machines that requested a boot script and are not in the
+inventory.` + exitOfState,
+		Example: `  provision status --cluster k8s-prod
+  provision status --selector role=worker -o json
+  provision status --unknown`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case f.unknown && f.watch:
+				return usageError("--watch shows nodes and --unknown other machines: use only one of them")
+			case f.unknown:
+				return a.statusUnknown(cmd.Context())
+			}
+			return a.status(cmd.Context(), f)
+		},
+	}
+	c.Flags().BoolVar(&f.unknown, "unknown", false, "show machines that requested a boot script but belong to no node, as inventory files")
+	c.Flags().BoolVarP(&f.watch, "watch", "w", false, "continue to print each node whose health, sync status or state changes, until Ctrl-C")
+	c.Flags().BoolVar(&f.noHeaders, "no-headers", false, "omit the table header")
+	return c
+}
+
+// statusUnknown prints unknown machines as files for the inventory.
+func (a *app) statusUnknown(ctx context.Context) error {
+	s, err := a.open()
+	if err != nil {
+		return err
+	}
+	machines, err := askDaemon(ctx, s, func(d client) ([]store.Unknown, error) { return d.Unknown(ctx) })
+	if err != nil {
+		return err
+	}
+	if s.asJSON {
+		return a.printJSON(machines)
+	}
+	if len(machines) == 0 {
+		say(a.out, "no unknown machine has requested a boot script\n")
+	}
+	for _, m := range machines {
+		say(a.out, "# requested %s, last at %s; %s\n%s\n", english.Plural(m.Times, "time", ""), m.Seen.Local().Format(time.DateTime), m.Reason, lines(bootRequest(m).InventoryYAML()))
+	}
+	return nil
+}
+
+// bootRequest returns what an unknown machine sent when it last asked for a boot script.
+func bootRequest(m store.Unknown) httpboot.Request {
+	source, _ := netip.ParseAddr(m.Source) // it is only for a comment, which can do without it
+	return httpboot.Request{
+		Facts: m.Facts, Arch: m.Arch, Platform: m.Platform, Manufacturer: m.Manufacturer, Product: m.Product, Asset: m.Asset,
+		NICs: m.NICs, Source: source,
+	}
+}
+
+func (a *app) status(ctx context.Context, f statusFlags) error {
+	format := statusTable
+	if other, known := statusTables[a.flags.output]; known {
+		format = other
+	}
+	s, err := a.open()
+	if err != nil {
+		return err
+	}
+	picked, err := a.picked(s.config)
+	if err != nil {
+		return err
+	}
+	now, err := s.readStatus(ctx, picked)
+	if err == nil && s.readTreeFor(now) {
+		now, err = s.readStatus(ctx, picked)
+	}
+	if err != nil {
+		return err
+	}
+	nodes := now.nodes
+	if len(nodes) == 0 && a.flags.cluster != "" {
+		if err := a.knownCluster(a.flags.cluster); err != nil {
+			return err
+		}
+	}
+	switch {
+	case s.asJSON && f.watch:
+		return usageError("--watch prints a table: for machine-readable output, use `provision events --follow -o json`")
+	case s.asJSON: // programs rely on each node having a state
+		return a.printJSON(slices.DeleteFunc(nodes, func(n heldNode) bool { return n.State == "" }))
+	}
+	forPeople := format.heading != nil
+	explains := forPeople && !f.noHeaders
+	if forPeople {
+		nodes = s.withRemovals(ctx, now.withRestores(s.withNodesNotRun(ctx, nodes, picked)))
+	}
+	if explains {
+		s.printConditions(a.out, now.conditions...)
+		printFailedJobs(a.out, findUnexplainedFailures(now.history, now.conditions))
+	}
+	if err := format.print(a.out, format.shows(nodes), explains); err != nil {
+		return err
+	}
+	if f.watch {
+		if !explains {
+			s.printConditions(a.errOut, now.conditions...)
+		}
+		return s.watchStatus(ctx, format, picked, nodes)
+	}
+	if explains {
+		printUnprobed(a.out, nodes)
+		printRemedies(a.out, now.withAdviceOfToday(nodes))
+		printVerdicts(a.out, now.verdicts, nodes)
+	}
+	return nil
+}
+
+// readTreeFor reads the inventory if a node may have left it in the middle of a run, or a stale machine has no name, and reports
+// whether it did. Without a daemon, only that tells a deleted node from a renamed one.
+func (s *session) readTreeFor(now fleetStatus) bool {
+	names, err := inventory.Names(s.config.Inventory)
+	listed := make(map[inventory.Name]bool, len(names))
+	for _, name := range names {
+		listed[name] = true
+	}
+	departed := slices.ContainsFunc(now.nodes, func(n heldNode) bool { return !listed[inventory.Name{Cluster: n.Cluster, Node: n.Name}] })
+	if err != nil || !departed && now.restores.StaleOf("", "") == nil && !now.restoring {
+		return false
+	}
+	tree, findings, err := inventory.Load(s.config.Inventory)
+	if err != nil || findings.HasErrors() {
+		return false
+	}
+	s.tree = tree
+	return true
+}
+
+// withNodesNotRun adds the picked nodes of the inventory that the state does not have.
+func (s *session) withNodesNotRun(ctx context.Context, nodes []heldNode, picked func(cluster, node string) bool) []heldNode {
+	known, err := s.knownNames(ctx)
+	if err != nil {
+		s.log.Info("only the nodes of the state are shown", "error", err)
+		return nodes
+	}
+	recorded := make(map[inventory.Name]bool, len(nodes))
+	for _, n := range nodes {
+		recorded[inventory.Name{Cluster: n.Cluster, Node: n.Name}] = true
+	}
+	for _, n := range known.Nodes {
+		if picked(n.Cluster, n.Name) && !recorded[inventory.Name{Cluster: n.Cluster, Node: n.Name}] {
+			nodes = append(nodes, heldNode{Node: store.Node{Cluster: n.Cluster, Name: n.Name}}.unprobed())
+		}
+	}
+	slices.SortStableFunc(nodes, byClusterAndName)
+	return nodes
+}
+
+// fleetStatus has the picked nodes, and what blocks the selected cluster or any.
+type fleetStatus struct {
+	nodes       []heldNode
+	conditions  []web.Condition
+	history     []store.Past
+	verdicts    []web.ClusterHealth
+	suspensions []web.Suspension
+	restores    web.PendingRestores
+	// restoring is true if any cluster has an unfinished restore. It may be the selected one, under a former name.
+	restoring bool
+}
+
+// withRestores gives each node what restores have left on its machine and its cluster.
+func (f fleetStatus) withRestores(nodes []heldNode) []heldNode {
+	for i, n := range nodes {
+		nodes[i].StaleEtcd, nodes[i].Restore = f.restores.StaleOf(n.Cluster, n.Name), unfinishedOf(f.restores.Unfinished, n.Cluster)
+	}
+	return nodes
+}
+
+func (s *session) readStatus(ctx context.Context, picked func(cluster, node string) bool) (now fleetStatus, err error) {
+	now.nodes, err = askDaemon(ctx, s, func(d client) ([]heldNode, error) {
+		if !d.own() {
+			s.tellWarnings(ctx, d.remote)
+		}
+		nodes, err := s.labelsOf(d).nodes(ctx)
+		if err == nil {
+			now.suspensions, err = d.suspensions(ctx, s.flags.cluster)
+		}
+		if err == nil {
+			now.restores, err = d.PendingRestores(ctx)
+		}
+		if err == nil {
+			now.verdicts, err = d.verdicts(ctx, s.flags.cluster)
+		}
+		if err == nil {
+			now.conditions, err = s.conditions(ctx, d, s.flags.cluster)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if now.history, err = d.History(ctx, s.flags.cluster); err != nil {
+			s.log.Info("cannot read the history, so failed jobs are not shown", "error", err)
+		}
+		holds, err := d.Holds(ctx)
+		if err != nil {
+			return nil, err
+		}
+		statuses, err := d.statuses(ctx, s.flags.cluster)
+		return slices.DeleteFunc(withStatuses(withHolds(nodes, holds), statuses), func(n heldNode) bool { return !picked(n.Cluster, n.Name) }), err
+	})
+	for i, n := range now.withRestores(now.nodes) {
+		now.nodes[i].Suspensions = suspensionsOf(now.suspensions, n.Cluster)
+	}
+	now.restoring = len(now.restores.Unfinished) > 0
+	now.restores.Unfinished = slices.DeleteFunc(now.restores.Unfinished, func(r web.UnfinishedRestore) bool { return !s.inCluster(r.Cluster) })
+	return now, err
+}
+
+// tellWarnings prints the warnings of the daemon, each only once.
+func (a *app) tellWarnings(ctx context.Context, remote *web.Client) {
+	health, err := remote.Ready(ctx)
+	if err != nil {
+		return // the next request fails too, and its error is printed
+	}
+	for _, check := range health.Checks {
+		isInCondition := !a.printsData() && kinds.IsWaitingCheck(check.Name)
+		hasNoState := check.Name == web.StateCheck && !check.OK
+		if !check.Warns && !hasNoState || isInCondition {
+			continue
+		}
+		if _, told := a.warned.LoadOrStore(check.What, true); !told {
+			say(a.errOut, "warning: %s\n", check.What)
+		}
+	}
+}
+
+// heldNode is a node of the state with its current status, and the hold of its machine.
+type heldNode struct {
+	store.Node
+	Health    web.NodeHealth    `json:"health"`
+	Sync      web.NodeSync      `json:"sync"`
+	Hold      *store.Hold       `json:"hold,omitempty"`
+	StaleEtcd *web.StaleMachine `json:"staleEtcd,omitempty"`
+	// Restore and Suspensions are those of its cluster.
+	Restore     *web.UnfinishedRestore `json:"restore,omitempty"`
+	Suspensions []web.Suspension       `json:"suspensions,omitempty"`
+
+	removed bool
+}
+
+// withHolds returns the nodes with their holds. Nodes that are on hold but have no state yet come last.
+func withHolds(nodes []store.Node, holds []store.Hold) []heldNode {
+	all := make([]heldNode, 0, len(nodes))
+	for _, n := range nodes {
+		all = append(all, heldNode{Node: n})
+	}
+	for _, h := range holds {
+		i := slices.IndexFunc(all, func(n heldNode) bool { return n.Cluster == h.Cluster && n.Name == h.Node })
+		if i < 0 {
+			i, all = len(all), append(all, heldNode{Node: store.Node{Cluster: h.Cluster, Name: h.Node}})
+		}
+		all[i].Hold = &h
+	}
+	return all
+}
+
+// text returns the hold of the node, and its last error or message.
+func (n heldNode) text() string {
+	text, _, hasTable := strings.Cut(cmp.Or(n.Error, n.Message), "\n  ")
+	if hasTable { // it does not fit into a cell
+		text += " ... (" + advice.Describe.Of(n.Cluster, n.Name).Inline() + ")"
+	}
+	if n.Error != "" && n.Cause != "" {
+		text = n.Cause + ": " + text
+	}
+	if n.Hold == nil {
+		return text
+	}
+	held := n.Hold.Text(n.Cluster, n.Name)
+	if text == "" || strings.Contains(text, held) { // the hold stopped its run, and the message says so
+		return held
+	}
+	return held + "; " + text
+}

@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/talos-provision/provision/provisioner/status/health"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// verdicts returns the health of whole clusters. Only a daemon of another process knows any.
+func (d client) verdicts(ctx context.Context, cluster string) ([]web.ClusterHealth, error) {
+	if d.own() {
+		return nil, nil
+	}
+	return d.remote.ClusterHealths(ctx, cluster)
+}
+
+// printVerdicts prints the findings on the clusters of some nodes that printRemedies and the conditions lack. Only the condition
+// has a word for a cluster. Of several clusters, it omits those that need nobody.
+func printVerdicts(w io.Writer, all []web.ClusterHealth, nodes []heldNode) {
+	shown := map[string]bool{}
+	for _, n := range nodes {
+		shown[n.Cluster] = true
+	}
+	all = slices.DeleteFunc(slices.Clone(all), func(h web.ClusterHealth) bool {
+		_, hasEtcd := h.FullestEtcd()
+		return !shown[h.Cluster] || len(findWarnings(h)) == 0 && (len(shown) > 1 || !hasEtcd)
+	})
+	if len(all) > 0 {
+		say(w, "\n")
+	}
+	for _, h := range all {
+		size := ""
+		if etcd, found := h.FullestEtcd(); found {
+			size = " etcd has " + health.Database(etcd).String()
+		}
+		say(w, "Cluster %s:%s\n", h.Cluster, size)
+		for _, f := range findWarnings(h) {
+			text := strings.TrimPrefix(f.Node+": "+f.Text, ": ")
+			if f.Status == web.ClusterHealthy {
+				text = "warning: " + text
+			}
+			say(w, "  %s\n", text)
+			if f.Hint != "" {
+				say(w, "  -> %s\n", f.Hint)
+			}
+		}
+	}
+}
+
+func findWarnings(h web.ClusterHealth) []web.HealthIssue {
+	return slices.DeleteFunc(h.Notices(), web.HealthIssue.IsBlocker)
+}

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/talos-provision/provision/provisioner/daemon"
+	"github.com/talos-provision/provision/provisioner/job/install"
+	"github.com/talos-provision/provision/provisioner/notify/metrics"
+	"github.com/talos-provision/provision/provisioner/notify/webhook"
+	"github.com/talos-provision/provision/provisioner/state/store"
+)
+
+// webhooks returns the sender that tells the configured receivers about events.
+func (s *session) webhooks(state *store.Store, d *daemon.Daemon, count *metrics.Set) (*webhook.Sender, error) {
+	receivers := make([]webhook.Receiver, 0, len(s.config.Webhooks))
+	for _, w := range s.config.Webhooks {
+		receivers = append(receivers, webhook.Receiver{
+			Name: w.Name, URL: w.URL, URLFile: w.URLFile, Format: webhook.Format(w.Format), SecretFile: w.SecretFile, SecretEnv: w.SecretEnv,
+			Clusters: w.Clusters, States: w.States, Causes: w.Causes, CAFile: w.CAFile, Timeout: w.Timeout,
+		})
+	}
+	sender, err := webhook.New(webhook.Options{Store: state, Receivers: receivers, Site: s.config.Site, Ours: s.nodesOfSite(d), OnAttempt: count.Webhook, Log: s.log})
+	if err != nil {
+		return nil, usageError("%v", err)
+	}
+	return sender, nil
+}
+
+// nodesOfSite returns a function that reads the inventory in use. The result says whether a node belongs
+// to the site of this controller.
+func (s *session) nodesOfSite(d *daemon.Daemon) func(context.Context) (func(cluster, node string) bool, error) {
+	return func(ctx context.Context) (func(cluster, node string) bool, error) {
+		nodes, err := d.Fleet(ctx, "")
+		if err != nil {
+			return nil, err
+		}
+		ours := make(map[string]bool, len(nodes))
+		for _, n := range nodes {
+			ours[n.Cluster+"/"+n.Node] = n.Labels[install.SiteLabel] == s.config.Site
+		}
+		return func(cluster, node string) bool { return ours[cluster+"/"+node] }, nil
+	}
+}

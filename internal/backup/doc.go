@@ -1,9 +1,0 @@
-// Package backup takes the etcd snapshots of a cluster, and stores them in a folder or in S3. A file is exactly the snapshot,
-// encrypted with age, so that age and talosctl can restore it without this program.
-// The formats of snapshots and their keys are in the packages below.
-//
-// This area may import these packages of the module, and those below them:
-//
-//	internal/cluster internal/config internal/input internal/util
-//	provisioner/machineconfig provisioner/store provisioner/talos inventory
-package backup

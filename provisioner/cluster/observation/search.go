@@ -1,0 +1,132 @@
+package observation
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/talos-provision/provision/internal/memo/dialonce"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/identity"
+	"github.com/talos-provision/provision/provisioner/talos"
+)
+
+// sighting is what answers at one address.
+type sighting struct {
+	host    string
+	probe   talos.Observation
+	running talos.Running
+	// foreign means that neither the address nor a value of the board there is the node's.
+	foreign bool
+}
+
+// facts returns what the machine there says about itself.
+func (s sighting) facts() identity.Facts {
+	if s.probe.State == talos.Maintenance {
+		return s.probe.Facts
+	}
+	return s.running.Facts
+}
+
+// shows reports whether the machine there is the board with some facts.
+func (s sighting) shows(facts ...identity.Facts) bool {
+	key, agrees, _ := identity.Compare(facts, s.facts())
+	return agrees && key.OfOneNode()
+}
+
+// ask adds to seen what answers at the addresses that it does not have yet.
+func (o *Observer) ask(ctx context.Context, n inventory.Node, seen []sighting, hosts ...string) []sighting {
+	before := len(seen)
+	for _, host := range hosts {
+		if host != "" && !slices.ContainsFunc(seen, func(s sighting) bool { return s.host == host }) {
+			seen = append(seen, sighting{host: host})
+		}
+	}
+	_ = each(ctx, seen[before:], func(i int, s sighting) error { // Observe reports the end of ctx
+		if s.probe = o.Probe(ctx, s.host); s.probe.State == talos.Configured {
+			if admin := o.Admin(n); admin != nil {
+				s.running = o.inspect(ctx, admin, s.host)
+			}
+		}
+		seen[before+i] = s
+		return nil
+	})
+	return seen
+}
+
+// inspect is for a host that has just answered a probe, so a timeout is more likely the load of this host or of the network.
+func (o *Observer) inspect(ctx context.Context, admin Admin, host string) talos.Running {
+	running := admin.Inspect(ctx, host)
+	for try := 0; try < o.Retries && running.Unanswered() && ctx.Err() == nil; try++ {
+		dialonce.Forget(ctx, host)
+		running = admin.Inspect(ctx, host)
+	}
+	return running
+}
+
+// search looks for a machine that is not at its ip. It asks where the machine was last, at its leases,
+// at the addresses of its machine config, and at those of the cluster's members.
+func (o *Observer) search(ctx context.Context, m *Machine, t Target, seen []sighting) []sighting {
+	n := m.Node
+	found := func() bool {
+		return slices.ContainsFunc(seen, func(s sighting) bool {
+			return s.shows(n.Facts(), m.Facts) || s.host == n.IP && s.isBy(n.Facts(), m.Facts)
+		})
+	}
+	if found() {
+		return seen
+	}
+	seen = o.ask(ctx, n, seen, slices.Concat(t.Hosts, []string{m.Record.Address, m.Known.Address, o.leaseOf(m)})...)
+	if found() || m.Powered() == No && !t.Loss && !o.unfinished(n) { // only its cluster can tell that such a node is no member
+		return seen
+	}
+	if t.Loss {
+		if seen = append(seen, o.askChassis(ctx, m)...); found() {
+			return seen
+		}
+	}
+	if config, has := o.Config(n); has {
+		var hosts []string
+		for _, address := range config.Addresses() {
+			hosts = append(hosts, address.String())
+		}
+		if seen = o.ask(ctx, n, seen, hosts...); found() {
+			return seen
+		}
+	}
+	roster := o.roster(ctx, n)
+	m.Listed, m.Role = roster.lists(m)
+	own := len(seen)
+	seen = o.ask(ctx, n, seen, slices.Concat(roster.hostsOf(n.Facts(), m.Facts, m.Known.Facts), roster.hostsNamed(n.Name))...)
+	for i := own; i < len(seen); i++ {
+		seen[i].foreign = !seen[i].shows(n.Facts(), m.Facts)
+	}
+	return seen
+}
+
+// isBy reports whether the machine there agrees with some facts, if only in the serial of a chassis.
+func (s sighting) isBy(facts ...identity.Facts) bool {
+	_, agrees, _ := identity.Compare(facts, s.facts())
+	return agrees
+}
+
+// leaseAge is how long the leases are kept, because reading all of them for each node would be slow.
+const leaseAge = time.Second
+
+// leaseOf returns the latest address that our DHCP gave to a card of the machine, or "".
+func (o *Observer) leaseOf(m *Machine) string {
+	if o.Leases == nil {
+		return ""
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if time.Since(o.leased) >= leaseAge {
+		o.leases, o.leased = o.Leases(), time.Now()
+	}
+	for _, mac := range slices.Concat([]string{m.Record.BootMAC}, m.Node.MACs, m.Facts.MACs, m.Known.Facts.MACs) {
+		if ips := o.leases[identity.NormalizeMAC(mac)]; len(ips) > 0 {
+			return ips[0].String()
+		}
+	}
+	return ""
+}

@@ -1,0 +1,61 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+)
+
+// CodeWrongMachine is found in this package, because finding it needs the whole inventory.
+const CodeWrongMachine rollout.Code = rollout.CodeWrongMachine
+
+// identify spares the BMCs of the nodes that the request leaves out.
+func (u *Upgrade) identify(ctx context.Context) error {
+	return u.live.Identify(ctx, func(n inventory.Node) bool { return u.noBMC || slices.Contains(u.exclude, n.Name) })
+}
+
+// anyRunsAnother reports whether identify has met another version of Talos than the target.
+func (u *Upgrade) anyRunsAnother() bool {
+	return slices.ContainsFunc(u.live.Nodes(), func(n inventory.Node) bool {
+		m := u.live.Machine(n)
+		return m != nil && m.RunsConfig() && m.Running.Version != u.target.String()
+	})
+}
+
+// addIdentities adds a finding to a plan for each node whose machine is not proven to be the right one.
+func (u *Upgrade) addIdentities(plan *rollout.Plan) {
+	for i := range plan.Nodes {
+		p := &plan.Nodes[i]
+		// Hardware may need its BMC to be told from others, so it is only checked before it changes.
+		listed, _ := u.live.Node(p.Node) // findMember tells if it is gone
+		byNodeID := listed.NodeID != "" && (p.Action == rollout.ActionUpgrade || p.Action == rollout.ActionDone)
+		if !byNodeID && (u.noBMC || p.Action != rollout.ActionUpgrade) {
+			continue
+		}
+		n, known := u.live.FindMember(func(n inventory.Node) bool { return n.Name == p.Node })
+		u.mu.Lock()
+		facts, seen := u.factsOfNode[p.Host]
+		u.mu.Unlock()
+		isRepair := slices.ContainsFunc(p.Findings, func(f rollout.Finding) bool { return f.Code == rollout.CodeRepair })
+		if !known || !seen && !isRepair {
+			continue // the plan already says that the node does not answer
+		}
+		var err error
+		if seen { // otherwise only its BMC can tell
+			err = u.live.ConfirmMachine(n, facts)
+		}
+		if m := u.live.Machine(n); err == nil && m != nil && m.Conflict != "" {
+			err = errors.New(m.Conflict)
+		}
+		if err != nil {
+			f := rollout.Find(CodeWrongMachine, n.Name, "%v", err)
+			f.Hint = cmp.Or(observation.NodeIDHint(n, facts), f.Hint)
+			p.Findings = append(p.Findings, f)
+		}
+	}
+}

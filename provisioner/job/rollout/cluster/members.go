@@ -1,0 +1,138 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/inventory/release"
+	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/state/machines"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// selectNodes returns the nodes that the request selects.
+func (u *Upgrade) selectNodes() ([]inventory.Node, error) {
+	s := inventory.Selection{Cluster: u.Request.Cluster, Selector: u.Request.Selector}
+	if u.Request.Nodes != "" {
+		s.Nodes = []string{u.Request.Nodes}
+	}
+	if u.Request.Exclude != "" {
+		s.Exclude = []string{u.Request.Exclude}
+	}
+	selected, err := u.Tree.Select(s)
+	if err != nil {
+		return nil, web.Invalid(err, "")
+	}
+	return selected, nil
+}
+
+// unselected names the members that the request does not select.
+func (u *Upgrade) unselected() (names []string, err error) {
+	selected, err := u.selectNodes()
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range u.live.Members() {
+		if !slices.ContainsFunc(selected, func(c inventory.Node) bool { return c.Name == n.Name }) {
+			names = append(names, n.Name)
+		}
+	}
+	return names, nil
+}
+
+// readCanary returns the names in a hostlist, in the same order.
+func (u *Upgrade) readCanary(hostlist string) ([]string, error) {
+	if hostlist == "" {
+		return nil, nil
+	}
+	patterns, err := inventory.ParseHostlist(hostlist)
+	if err != nil {
+		return nil, web.Invalid(fmt.Errorf("--canary: %w", err), "")
+	}
+	var names []string
+	for _, pattern := range patterns {
+		matching, err := u.Tree.Select(inventory.Selection{Cluster: u.Request.Cluster, Nodes: []string{pattern}})
+		if err != nil {
+			return nil, web.Invalid(fmt.Errorf("--canary: %w", err), "")
+		}
+		for _, n := range matching {
+			if !slices.Contains(names, n.Name) {
+				names = append(names, n.Name)
+			}
+		}
+	}
+	return names, nil
+}
+
+// unlocated returns the members whose address is not known.
+func (u *Upgrade) unlocated() []inventory.Node {
+	return slices.DeleteFunc(u.live.Members(), func(n inventory.Node) bool {
+		m := u.live.Machine(n)
+		return n.IP != "" || slices.Contains(u.exclude, n.Name) || m != nil && !m.Member()
+	})
+}
+
+// checkAddresses returns an error if it is not known where a member is.
+func (u *Upgrade) checkAddresses() error {
+	if lost := u.unlocated(); len(lost) > 0 {
+		return web.Invalid(fmt.Errorf("the inventory has no ip for %s, and it was not found elsewhere: add it, or skip the node with --exclude %s", lost[0].ID(), lost[0].Name), "")
+	}
+	return nil
+}
+
+// withUnlocated adds such members to a comparison as silent nodes, so that the others are still compared.
+func (u *Upgrade) withUnlocated(plan rollout.Plan) rollout.Plan {
+	for _, n := range u.unlocated() {
+		f := rollout.Find(rollout.CodeUnreachable, n.Name, "the inventory has no ip for it, and it was not found elsewhere")
+		plan.Nodes = append(plan.Nodes, rollout.PlanNode{Node: n.Name, Action: rollout.ActionHold, Stops: []release.Version{}, Findings: []rollout.Finding{f}})
+	}
+	return plan
+}
+
+// listMembers reads the inventory again and returns the cluster's nodes. If the inventory has errors, somebody may be
+// editing it, and the last version stays in use.
+func (u *Upgrade) listMembers(ctx context.Context) ([]rollout.Member, error) {
+	u.live.Reload(ctx)
+	known, err := machines.Load(u.State)
+	if err != nil {
+		return nil, err
+	}
+	var members []rollout.Member
+	for _, n := range u.live.Members() {
+		if n.IP == "" || !u.isSelected(n) {
+			continue
+		}
+		held, hint, machine := "", "", known.Find(n, u.live.Fleet.Reported(n.ID()))
+		m := cmp.Or(u.live.Machine(n), &observation.Machine{Node: n, Known: machine})
+		if !m.Member() {
+			continue
+		}
+		if machine.Hold != nil {
+			held = machine.Hold.Text(n.Cluster, n.Name)
+		} else if _, refusals := preflight.Check(m, preflight.Start, preflight.Consent{}); refusals != nil {
+			held, hint = refusals[0].Text, refusals[0].Hint
+		}
+		access, _ := u.Access(n) // without a talosconfig, the node is reported as unreachable
+		members = append(members, rollout.Member{
+			Access: access, Installed: machine.InstalledInCluster(), Installing: machine.Installing != nil, Fallback: machine.Fallback, FallbackHint: machine.FallbackRemedy(),
+			Boot: machine.Boot, Name: n.Name, Host: n.IP, Schematic: u.desired(n).SchematicID, SchematicContent: u.desired(n).Schematic, Registry: n.InstallerRegistry, SecureBoot: n.SecureBoot, Labels: n.Labels,
+			// The boards of a chassis have the same serial. A serial that no other node has does no harm here.
+			Chassis: cmp.Or(u.live.Fleet.Reported(n.ID()).Serial, machine.Facts.Serial, n.Serial), Held: held, HeldHint: hint,
+		})
+	}
+	return members, nil
+}
+
+// isSelected says whether a node belongs to the upgrade. With --node or --selector, nodes that were added to the
+// inventory since the request do not.
+func (u *Upgrade) isSelected(n inventory.Node) bool {
+	if u.Request.Nodes == "" && u.Request.Selector == "" {
+		return true
+	}
+	return slices.ContainsFunc(u.Tree.Nodes, func(known inventory.Node) bool { return known.ID() == n.ID() })
+}

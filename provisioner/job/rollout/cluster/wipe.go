@@ -1,0 +1,251 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/inventory"
+	"github.com/talos-provision/provision/provisioner/api/commandline"
+	"github.com/talos-provision/provision/provisioner/cluster/observation"
+	"github.com/talos-provision/provision/provisioner/job/diskwipe"
+	"github.com/talos-provision/provision/provisioner/job/rollout"
+	"github.com/talos-provision/provision/provisioner/safety/preflight"
+	"github.com/talos-provision/provision/provisioner/state/kinds"
+	"github.com/talos-provision/provision/provisioner/state/lifecycle"
+	"github.com/talos-provision/provision/provisioner/state/store"
+	"github.com/talos-provision/provision/provisioner/talos"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// Wipe wipes data disks of one node. It stores nothing by which a daemon could continue it.
+type Wipe struct {
+	nodeJob
+	request web.WipeRequest
+	method  talos.WipeMethod
+
+	// The following fields are set by Plan.
+	machine *observation.Machine
+	consent preflight.Consent
+	// reboot is nil unless a disk is only released by a reset.
+	reboot     *Upgrade
+	rebootPlan rollout.Plan
+}
+
+// NewWipe reads the request. The request in the options is ignored.
+func NewWipe(ctx context.Context, o Options, r web.WipeRequest) (*Wipe, error) {
+	method, err := preflight.ParseMethod("method", cmp.Or(r.Method, string(talos.WipeFast)))
+	if err != nil {
+		return nil, web.Invalid(err, "")
+	}
+	o.Request = web.UpgradeRequest{
+		Cluster: r.Cluster, OutsideWindow: r.OutsideWindow, NoDrain: r.NoDrain, NoHealth: r.NoHealth, NoSnapshot: r.NoSnapshot, SingleNode: r.SingleNode,
+		EvictBarePods: r.EvictBarePods, DrainTimeout: r.DrainTimeout, AcceptDegradedStorage: r.AcceptDegradedStorage,
+	}
+	u := newUpgrade(ctx, o)
+	w := &Wipe{request: r, method: method, nodeJob: nodeJob{id: lifecycle.NewRunID(time.Now()), live: u.live, u: u, again: commandline.OfWipe(r), state: rollout.Upgrading}}
+	var known bool
+	if w.node, known = u.live.FindMember(func(n inventory.Node) bool { return n.Name == r.Node }); !known {
+		return nil, web.Invalid(fmt.Errorf("the inventory has no node %s in %s", r.Node, r.Cluster), "")
+	}
+	for _, n := range u.live.Nodes() {
+		if n.Name != r.Node {
+			u.exclude = append(u.exclude, n.Name)
+		}
+	}
+	u.software, u.skipsChecks = rollout.SoftwareWipe, r.SkipChecks
+	w.options, err = u.guards()
+	w.options.NoDrain, w.options.Snapshots = r.NoDrain, nil // no data disk has etcd's data
+	return w, err
+}
+
+// Plan looks at the node and its disks, and changes nothing.
+func (w *Wipe) Plan(ctx context.Context) (web.WipePlan, error) {
+	w.live.Reload(ctx)
+	m, err := w.live.Observe(ctx, observation.Target{Node: w.node, BMC: w.live.AskBMC, Loss: true, Trusts: func(store.Node) bool { return true }})
+	if err != nil {
+		return web.WipePlan{}, err
+	}
+	w.readDisks(ctx, m)
+	if m.Usage != nil {
+		w.u.readClaims(ctx, m)
+	}
+	w.machine, w.reboot = m, nil
+	w.consent = preflight.Consent{Installation: m.Running.SystemVolume, Volumes: preflight.ParseVolumes(w.request.WipeVolumes), Command: w.commandWith}
+	_, refusals := preflight.Check(m, preflight.WipeData, w.consent)
+	if refusals == nil { // the disks of another machine would only confuse
+		if refusals, err = w.planDisks(); err != nil {
+			return web.WipePlan{}, err
+		}
+	}
+	found := w.preflightFindings(refusals...)
+	if m.System != observation.Maintenance {
+		more, err := w.planGuards(ctx)
+		if err != nil {
+			return web.WipePlan{}, err
+		}
+		found = append(found, more...)
+	}
+	return w.describe(found), ctx.Err()
+}
+
+// commandWith returns the wipe's command with another value of --wipe-volumes.
+func (w *Wipe) commandWith(volumes []string) string {
+	request := w.request
+	request.WipeVolumes = strings.Join(volumes, ",")
+	request.Method = string(w.consent.Data.FindSufficientMethod(w.machine))
+	request.NoDrain = request.NoDrain || w.lacksLease()
+
+	return commandline.OfWipe(request)
+}
+
+// lacksLease reports whether the wipe of a running node would fail at the cluster's Lease. It needs no drain, and so no more of
+// Kubernetes than that.
+func (w *Wipe) lacksLease() bool {
+	claims := w.machine.Claims
+	isUnreachable := claims != nil && claims.Err != nil && claims.APIFails
+
+	return isUnreachable && w.machine.System == observation.Configured && !w.request.NoDrain && !w.request.Reboot
+}
+
+// planDisks adds the disks of the request to the consent.
+func (w *Wipe) planDisks() (refusals []preflight.Refusal, err error) {
+	w.consent.Data = preflight.DataWipe{Method: w.method, Reboot: w.request.Reboot}
+	if w.machine.Usage != nil {
+		if w.consent.Data.Disks, err = preflight.SelectDisks(w.machine, w.request.Disks); err != nil {
+			return nil, web.Invalid(err, "")
+		}
+		w.request.Disks = diskwipe.StableNames(w.consent.Data.Disks)
+		w.again = commandline.OfWipe(w.request)
+	}
+	_, refusals = preflight.Check(w.machine, preflight.WipeData, w.consent)
+	return refusals, nil
+}
+
+// planGuards returns what the cluster has against the wipe of a member, and plans its reboot if it needs one.
+func (w *Wipe) planGuards(ctx context.Context) ([]rollout.Finding, error) {
+	switch run, stored, err := (runStore{w.u}).Run(ctx, w.node.Cluster); {
+	case err != nil:
+		return nil, err
+	case stored && run.Finished.IsZero(): // it may be the reboot of this wipe, and the reason why the node is silent
+		return []rollout.Finding{{Code: CodeUnfinished, Blocks: rollout.ScopeRun, Text: "a rollout of the cluster is unfinished: " + run.ID, Hint: "first run " + advice.Resume.Of(w.node.Cluster).Inline()}}, nil
+	case w.machine.System != observation.Configured:
+		return nil, nil
+	}
+	found, err := w.guardFindings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if w.lacksLease() {
+		f := rollout.Find(rollout.CodeKubernetesAPI, "", "%v", w.machine.Claims.Err)
+		f.Hint = "bring it back, or go on without the cluster's Lease by adding --no-drain"
+		found = append(found, f)
+	}
+	if _, busy := w.consent.Data.Split(w.machine); !busy.Reboot || len(busy.Disks) == 0 {
+		return found, nil
+	}
+	more, err := w.planReboot(ctx)
+	return append(found, more...), err
+}
+
+// planReboot plans an ordinary rollout, so that the node is drained and etcd keeps its quorum (I13, I17). Only its order to reboot
+// is another one. So after an interruption, `provision resume` brings the node back, and wipes nothing.
+func (w *Wipe) planReboot(ctx context.Context) (found []rollout.Finding, err error) {
+	o := w.u.Options
+	o.Request.Reboot, o.Request.Nodes = true, w.node.Name
+	u := newUpgrade(w.u.ctx, o)
+	u.exclude, u.skipsChecks, u.partOf = w.u.exclude, w.u.skipsChecks, w.id
+	u.live.Follow(w.newest)
+	if w.rebootPlan, err = u.Plan(ctx); err != nil {
+		return nil, err
+	}
+	w.reboot = u
+	for _, f := range w.rebootPlan.All() {
+		f.Hint = kinds.OmitExclude(string(f.Code), f.Hint)
+		switch {
+		case f.Code == rollout.CodeCheckPassed, f.Code == rollout.CodeCheckFailed: // guardFindings has them
+		case f.Blocks == rollout.ScopeRun, f.Node == w.node.Name, f.Node == "":
+			found = append(found, f)
+		}
+	}
+	if !w.rebootPlan.Has(rollout.ActionUpgrade) && !slices.ContainsFunc(found, isRefusal) {
+		found = append(found, rollout.Find(rollout.CodeUnreachable, w.node.Name, "it cannot be rebooted now"))
+	}
+	return found, nil
+}
+
+func isRefusal(f rollout.Finding) bool { return f.Blocks != rollout.ScopeNote }
+
+// describe returns the plan for people. One with a refusal has no digest, so no request can confirm it.
+func (w *Wipe) describe(found []rollout.Finding) web.WipePlan {
+	m, data := w.machine, w.consent.Data
+	plan := web.WipePlan{
+		Cluster: w.node.Cluster, Node: w.node.Name, Host: m.Host, Maintenance: m.System == observation.Maintenance, Method: string(w.method),
+		Disks: append([]store.DataDisk{}, data.Disks...), Reboots: w.reboot != nil, Steps: []string{}, Refusals: []web.Obstacle{},
+	}
+	for _, f := range found {
+		if isRefusal(f) {
+			plan.Refusals = append(plan.Refusals, web.Obstacle{Code: string(f.Code), Text: strings.TrimPrefix(f.Node+": "+f.Text, ": "), Hint: f.Hint})
+		} else if f.Code != rollout.CodeCheckPassed {
+			plan.Notes = append(plan.Notes, f.Text)
+		}
+	}
+	if len(plan.Refusals) > 0 {
+		plan.Command = w.remedy(found)
+		return plan
+	}
+	if _, busy := data.Split(m); plan.Reboots {
+		plan.Steps = append(plan.Steps, "reboot it as `provision reboot` does, and let Talos release "+diskwipe.Names(busy.Disks)+" with the method fast")
+	}
+	plan.Steps = append(plan.Steps, "wipe "+diskwipe.Describe(data), "verify that Talos finds nothing there")
+	for _, text := range preflight.DescribeData(m, preflight.WipeData, w.consent) {
+		plan.Notes = append(plan.Notes, "this will be LOST: "+text)
+	}
+	if warning := preflight.WarnOfUnreadClaims(m); warning != "" {
+		plan.Notes = append(plan.Notes, warning)
+	}
+	plan.Notes = append(plan.Notes, data.Warnings(m)...)
+	if caveat := diskwipe.Caveat(data); caveat != "" {
+		plan.Notes = append(plan.Notes, caveat)
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []any{plan.Cluster, plan.Node, plan.Host, w.consent.Installation, plan.Steps, data.Disks}))
+	plan.Digest = hex.EncodeToString(sum[:16])
+	return plan
+}
+
+// remedy returns the command with the flags that lift all refusals, or "" if a flag does not lift one of them.
+func (w *Wipe) remedy(found []rollout.Finding) string {
+	r, m := w.request, w.machine
+	for _, f := range found {
+		switch {
+		case !isRefusal(f):
+		case f.Code == rollout.Code(preflight.CodeCephLabels):
+			r.Method = string(talos.WipeZeroes)
+		case f.Code == rollout.Code(preflight.CodeDiskBusy) && m.System == observation.Configured:
+			r.Reboot = true
+		case f.Code == rollout.Code(preflight.CodeVolumes) && m.VolumesErr == nil:
+			r.WipeVolumes = strings.Join(preflight.NameData(m, preflight.WipeData, w.consent), ",")
+		case f.Code == rollout.CodeKubernetesAPI && w.lacksLease():
+			r.NoDrain = true
+		case f.Code == CodeWindow:
+			r.OutsideWindow = true
+		case f.Code == rollout.CodeCheckFailed:
+			r.SkipChecks = true
+		case f.Code == rollout.CodeStorageDegraded:
+			r.AcceptDegradedStorage = true
+		case f.Code == rollout.CodeSnapshot:
+			r.NoSnapshot = true
+		case f.Code == rollout.CodeSingleNode:
+			r.SingleNode = true
+		default:
+			return ""
+		}
+	}
+	return commandline.OfWipe(r)
+}

@@ -1,0 +1,41 @@
+package pending_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/talos-provision/provision/provisioner/kubernetes/workloads/systempods"
+	"github.com/talos-provision/provision/provisioner/machineconfig"
+)
+
+func TestI21AManifestIsPendingUntilItsPodsHaveRestarted(t *testing.T) {
+	t.Parallel()
+	flannel := systempods.Restart{Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-flannel", Changed: time.Unix(100, 0)}
+	l := newLab(t, "controlplane", "a.b")
+	endStep := func(due ...systempods.Restart) {
+		for range 2 { // as after a kill
+			l.check(l.ledger().AwaitRestarts(due, "first"))
+		}
+		l.check(l.ledger().End(machineconfig.EffectManifests, "first"))
+	}
+	want := func(paths ...string) {
+		t.Helper()
+		if got := l.paths()[2:]; !slices.Equal(got, paths) {
+			t.Errorf("%q are pending, want %q", got, paths)
+		}
+	}
+	l.apply(2)
+	endStep(flannel)
+	want(inline)
+	l.check(l.ledger().Add(l.node, []machineconfig.Key{{Path: "cluster.proxy", Effect: machineconfig.EffectManifests}}, "unrelated"))
+	endStep(flannel)
+	want(inline)
+	l.node.Restarted = func(r systempods.Restart) bool { return r == flannel }
+	want()
+	l.node.Restarted = nil
+	endStep()
+	want()
+	endStep(flannel)
+	want("manifests")
+}

@@ -1,0 +1,147 @@
+package condition
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/talos-provision/provision/internal/advice"
+	"github.com/talos-provision/provision/internal/wording"
+	"github.com/talos-provision/provision/provisioner/status/diagnosis"
+	"github.com/talos-provision/provision/provisioner/web"
+)
+
+// This file arranges the blockers for people, so that the terminal and the dashboard show the same parts.
+
+// Section is one blocker.
+type Section struct {
+	web.Blocker
+
+	// Title is the cause in one line, and Facts support it.
+	Title string
+	Facts []string
+	// Raw is the error that Facts stand in for, or "".
+	Raw string
+	// Notes say what to know before the first entry.
+	Notes   []string
+	Entries []Entry
+}
+
+// Entry is one step with its label. It has work by hand, a command, or both.
+type Entry struct {
+	Label string
+	Work  []string
+	Step  advice.Step
+}
+
+// The labels that are not the case of an alternative.
+const (
+	LabelNext  = "next"
+	LabelThen  = "then"
+	LabelLater = "later"
+)
+
+// IsAlternative reports whether the label of the entry names a case.
+func (e Entry) IsAlternative() bool {
+	return !slices.Contains([]string{LabelNext, LabelThen, LabelLater}, e.Label)
+}
+
+// Arrange returns a section for each blocker. Only the first has a next step, and no command is repeated.
+func Arrange(c web.Condition) []Section {
+	sections := make([]Section, 0, len(c.Blockers))
+	isShown := map[string]bool{}
+
+	for i, b := range c.Blockers {
+		label := LabelLater
+		if i == 0 {
+			label = LabelNext
+		}
+
+		s := arrangeBlocker(b, label)
+		if i == 0 && c.Unprobed && b.Cause != diagnosis.InventoryRejected {
+			s.referToHealth(c.Cluster)
+		}
+
+		s.Entries = slices.DeleteFunc(s.Entries, func(e Entry) bool {
+			command := e.Step.String()
+			isRepeated := command != "" && isShown[command] && len(e.Work) == 0
+			isShown[command] = true
+
+			return isRepeated
+		})
+		sections = append(sections, s)
+	}
+
+	return sections
+}
+
+func arrangeBlocker(b web.Blocker, label string) Section {
+	s := Section{Blocker: b, Title: cmp.Or(b.Summary, b.Message), Facts: b.Evidence, Raw: b.Detail}
+	if len(s.Facts) == 0 && b.Detail != "" || b.Cause == diagnosis.RolloutFailed && b.Detail != "" {
+		s.Facts = append([]string{b.Detail}, b.Evidence...)
+		s.Raw = ""
+	}
+
+	describesOne := b.Cause == diagnosis.HealthRule || b.Cause == diagnosis.RolloutFailed
+	if describesOne && len(b.Nodes) > 1 {
+		s.Title += " (likewise " + wording.FoldNames(b.Nodes[1:]) + ")"
+	}
+
+	text := advice.BreakLines(b.Step.Text)
+	if b.Step.Code == advice.StepByHand {
+		s.add(Entry{Label: label, Work: text})
+		s.add(Entry{Label: LabelThen, Step: b.Step})
+	} else {
+		s.Notes = text
+		s.add(Entry{Label: label, Step: b.Step})
+	}
+
+	for _, step := range b.Instead {
+		s.add(Entry{Label: step.When, Work: advice.BreakLines(step.Text), Step: step})
+	}
+
+	return s
+}
+
+func (s *Section) add(e Entry) {
+	if len(e.Work) > 0 || e.Step.String() != "" {
+		s.Entries = append(s.Entries, e)
+	}
+}
+
+// referToHealth makes the next step an alternative, because the state does not show a node that is down.
+func (s *Section) referToHealth(cluster string) {
+	if len(s.Entries) > 0 {
+		s.Entries[0].Label = "if no node is down"
+	}
+
+	check := Entry{Label: LabelNext, Step: advice.Health.Of(cluster).Run().As(advice.StepInspect)}
+	s.Entries = slices.Insert(s.Entries, 0, check)
+}
+
+// FindCause returns the blocker that says why the machine of a node does not work. Stored advice is outdated beside it.
+func FindCause(c web.Condition, node string) (_ web.Blocker, found bool) {
+	i := slices.IndexFunc(c.Blockers, func(b web.Blocker) bool { return b.Cause.IsOfMachines() && slices.Contains(b.Nodes, node) })
+	if i < 0 {
+		return web.Blocker{}, false
+	}
+
+	return c.Blockers[i], true
+}
+
+// ExplainsHealth reports whether a condition has the remedies for the unhealthy nodes, so that their own hints would only repeat
+// or contradict it.
+func ExplainsHealth(c web.Condition) bool {
+	return slices.ContainsFunc(c.Blockers, func(b web.Blocker) bool {
+		return b.Cause.IsOfMachines() || slices.Contains(causesOfHealth, b.Cause)
+	})
+}
+
+var causesOfHealth = []diagnosis.Cause{
+	diagnosis.HealthRule, diagnosis.RestoreUnfinished, diagnosis.JobUnfinished, diagnosis.InstallFailed, diagnosis.NotInstalled,
+	diagnosis.NeverSeen,
+}
+
+// WriteHint returns all steps of a blocker as one text.
+func WriteHint(b web.Blocker) string {
+	return diagnosis.Diagnosis{Next: b.Step, Instead: b.Instead}.Hint()
+}

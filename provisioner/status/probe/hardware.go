@@ -1,0 +1,113 @@
+package probe
+
+import (
+	"context"
+	"time"
+
+	"github.com/talos-provision/provision/bmc/bmcreport"
+	"github.com/talos-provision/provision/inventory"
+)
+
+// This file reads the health of the machines whose nodes run.
+
+const (
+	// hardwareInterval is long, because frequent checks have crashed iDRACs (bb-Ricardo/check_redfish#67).
+	hardwareInterval = time.Hour
+	// volumeInterval is for a machine whose boot is stuck at a volume.
+	volumeInterval = 10 * time.Minute
+	// hardwareDelay leaves the BMCs to the jobs that a daemon resumes, and spares them a daemon that keeps restarting.
+	hardwareDelay = time.Minute
+	// parallelChecks leaves most turns to the BMCs of silent nodes.
+	parallelChecks = 8
+)
+
+// hardwareCheck is the last reading that knew the faults of a machine.
+type hardwareCheck struct {
+	bmcreport.Reading
+
+	// asked is also set by an attempt that has failed.
+	asked time.Time
+	// unknownKey says why that attempt has not trusted the key of the BMC, or is "". pin is the fingerprint that it expected.
+	unknownKey, pin string
+}
+
+// checkHardware starts the readings that are due. On request, it repeats those with a fault, which may have been repaired.
+// A failed volume does not wait for its turn, because the BMC may name the drive.
+func (p *Prober) checkHardware(ctx context.Context, onRequest bool) (answers []<-chan struct{}) {
+	isEarly := time.Since(p.began) < hardwareDelay
+
+	for _, n := range p.nodes {
+		if n.silent() {
+			p.bmcs.expireHardware(n.ID())
+		}
+
+		if !n.answers() || n.working || n.known.Hold != nil || n.BMC.Address == "" {
+			continue
+		}
+
+		last := p.bmcs.recallHardware(n.ID())
+		lacksVolume := n.vitals.Stall.IsAtVolume()
+		isRepeated := onRequest && (len(last.Faults) > 0 || lacksVolume || last.unknownKey != "")
+		isRepinned := last.unknownKey != "" && last.pin != n.BMC.Fingerprint
+		isDue := !isEarly && time.Since(last.asked) >= hardwareInterval || lacksVolume && time.Since(last.asked) >= volumeInterval
+		if !isRepeated && !isDue && !isRepinned {
+			continue
+		}
+
+		if answered := p.bmcs.readHardware(ctx, n.Node, p.from.BMC); answered != nil && isRepeated {
+			answers = append(answers, answered)
+		}
+	}
+
+	return answers
+}
+
+func (c *bmcCache) readHardware(ctx context.Context, n inventory.Node, dial dialBMC) <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.refused[accountOf(n)] != nil {
+		return nil
+	}
+
+	return c.start(ctx, "hardware of "+n.ID(), c.checkTurns, func(ctx context.Context) {
+		var reading bmcreport.Reading
+
+		client, err := dial(ctx, n)
+		if err == nil {
+			reading, err = client.Examine(ctx, bmcreport.Ask(bmcreport.TopicFaults))
+			_ = client.Close(ctx) // a failed logout does not change the answer
+		}
+
+		c.mu.Lock()
+		defer c.mu.Unlock()
+
+		c.noteRefusal(n, err)
+
+		check := c.hardware[n.ID()]
+		check.asked = time.Now()
+		check.unknownKey = describeUnknownKey(n.BMC, err)
+		check.pin = n.BMC.Fingerprint
+		if reading.Knows(bmcreport.TopicFaults) { // silence is no repair (I14)
+			check.Reading = reading
+		}
+		c.hardware[n.ID()] = check
+	})
+}
+
+func (c *bmcCache) recallHardware(id string) hardwareCheck {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return c.hardware[id]
+}
+
+// expireHardware makes a faulty machine due when its node is back, because it may be down for its repair.
+func (c *bmcCache) expireHardware(id string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if check := c.hardware[id]; len(check.Faults) > 0 {
+		c.hardware[id] = hardwareCheck{}
+	}
+}
